@@ -19,14 +19,14 @@ namespace {
 /// Precedes the forwarded signal of a success, as in `success:signal=15`.
 constexpr std::string_view kSignalMark = "signal=";
 
-/// A note with this user names who has used --break, as in `[break: alice@web-03]`.
+/// The pseudo user of a note that says who has used --break, as in `[break: alice@web-03]`.
 constexpr std::string_view kBreakMark = "break";
 constexpr std::size_t kMaxBrokenByBytes = 80;
 
-/// Must equal MAX_ENTRIES_BYTES in lua/lib/history.lua.
+/// The most bytes that a history's entries take. Must equal MAX_ENTRIES_BYTES in lib/history.lua.
 constexpr std::size_t kMaxEntriesBytes = 1984;
 
-/// In the order of RunState.
+/// The stored name of each RunState, in the order of the enum.
 constexpr std::array<std::string_view, 11> kStateNames = {
     "success",   "failure", "killed", "not_started", "max_run",   "lost",
     "survivors", "running", "broken", "unknown",     "unrecorded"};
@@ -73,13 +73,13 @@ std::optional<HistoryEntry> parse_run(std::string_view line, Duration clock) {
   if (std::exchange(run.origin.user, {}) == kBreakMark) {
     run.broken_by = std::exchange(run.origin.note, {});
   } else if (run.state == RunState::broken || (run.state == RunState::lost && run.lost_lock)) {
-    // The user is unknown. `lost!` also proves a --break, because a run never writes that itself.
+    // The lock was broken by an unknown user. `lost!` proves that too: only --break leads to it.
     run.broken_by = "";
   }
   return run;
 }
 
-/// The current time on the scale of AT. `entries` is the text after the header.
+/// Returns the history's own clock, on which its entries' times count. `entries` follow the header.
 Duration current_clock(Duration updated_at, Duration ttl, std::string_view entries) {
   if (ttl >= Duration() && ttl <= kHistoryTtl) return updated_at + kHistoryTtl - ttl;
   // The TTL was changed, so the elapsed time is estimated from the latest entry, as in the script.

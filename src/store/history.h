@@ -41,14 +41,14 @@ enum class RunState {
 };
 
 struct HistoryEntry {
-  /// A prefix of the run ID.
+  /// The first kIdDigits digits of the run ID.
   std::string id = {};
-  /// Counted from 1; 0 for a lock without slots.
+  /// The run's slot, counted from 1; 0 for a lock without slots.
   std::uint32_t slot = 0;
   Holder origin = {};
   /// Time since the run ended or, if no end is recorded, since it started.
   Duration age = {};
-  /// nullopt if no end is recorded.
+  /// How long the run took; nullopt if no end is recorded.
   std::optional<Duration> took = {};
   RunState state = RunState::running;
   /// For RunState::other, the stored name, made printable.
@@ -79,16 +79,16 @@ struct History {
   std::vector<HistoryEntry> runs = {};
   /// The last failure that was trimmed from `runs`. A run of an older version deletes it.
   std::optional<HistoryEntry> trimmed_failure = {};
-  /// Whether old entries may have been trimmed. True from three quarters of the capacity, because a
-  /// failed attempt displaces an entry and then removes its own.
+  /// Whether old entries may have been trimmed. It is true from 3/4 of the capacity, because a
+  /// failed attempt displaces an entry and then removes its own, which leaves a gap.
   bool is_full = false;
 
-  /// Adds what the same server stores under the other HistoryKey.
+  /// Adds the entries of `other`, the history that the same server has under the other HistoryKey.
   void merge(const History& other);
 };
 
-/// What the occurrence record says about a run. The age is not set, and the state is `running` if
-/// no end is recorded.
+/// Converts a start in the occurrence record to a history entry. `age` is not set, and `state` is
+/// `running` if no end is recorded.
 HistoryEntry entry_of(const core::Start& start);
 
 /// The "DURATION OUTCOME" fields of a history entry.
@@ -99,7 +99,8 @@ std::string format_run_end(const core::RunEnd& end);
 redis::Command record_break_command(const LockKey& key, HistoryKey which, const std::string& token,
                                     const std::string& by);
 
-/// The same with `unknown` for the run ID `run`, so that its missing result is reported only once.
+/// The command that marks the run with the ID `run` as `unknown`, unless it has recorded its end,
+/// so that its missing result is reported only once.
 redis::Command record_unknown_command(const LockKey& key, HistoryKey which, const std::string& run);
 
 /// Parses a result of previous_run() in lua/lib/acquire.lua; nullopt if it is empty or malformed.
@@ -107,9 +108,9 @@ std::optional<core::PastRun> parse_previous_run(std::string_view text);
 
 /// The command that reads the history of the lock `key`, which has no slot suffix.
 redis::Command history_command(const LockKey& key, HistoryKey which);
-/// Returns an empty history if none is stored. Returns nullopt for an error, an unexpected reply or
-/// a malformed line, which may have been a run. If the key's TTL was removed or extended, the ages
-/// depend on the clocks of this host and of the latest run's.
+/// Parses the reply to history_command(): an empty history if none is stored, and nullopt for an
+/// error, an unexpected reply or a malformed line, which may have been a run. If the key's TTL was
+/// removed or extended, the ages depend on the clocks of this host and of the latest run's.
 std::optional<History> parse_history(const redis::Reply& reply);
 
 }  // namespace redlock::store

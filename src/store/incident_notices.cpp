@@ -13,7 +13,7 @@
 namespace redlock::store {
 namespace {
 
-/// In the order of Notice::Kind.
+/// The stored name of each Notice::Kind, in the order of the enum.
 constexpr const char* kKindNames[] = {"held",     "other_schedule", "wrong_clock", "dialect",
                                       "too_late", "repeated_start", "other"};
 constexpr std::string_view kNone = "-";
@@ -56,7 +56,7 @@ std::vector<Notice> parse_notices(std::string_view text) {
   std::vector<Notice> notices;
   while (!text.empty()) {
     std::string_view fields = take_field(text, "\t");
-    // Only the script needs the reporter and the end of the quiet period.
+    // Skip the reporter and the end of the quiet period, which only add_notice.lua needs.
     for (const char* const separator : {"@", " ", " "}) take_field(fields, separator);
     Notice notice{.cause = take_decoded(fields)};
     notice.subject = take_decoded(fields);

@@ -39,14 +39,14 @@ std::string_view auxiliary_suffix(std::string_view key) {
   for (const std::string_view suffix : {kFenceSuffix, kWaitersSuffix}) {
     if (!key.ends_with(suffix)) continue;
     const std::string_view stem = key.substr(0, key.size() - suffix.size());
-    // The second test is for a lock key such as `}x`, whose counter `{}x}:fence` has no hash tag.
+    // Also match enclosing braces without a hash tag, as in `{}x}:fence`, the counter of `}x`.
     if (has_hash_tag(key) || (stem.starts_with('{') && stem.ends_with('}'))) return suffix;
   }
   return {};
 }
 
-/// All auxiliary keys of `key` start with its stem: `key` itself if it has a hash tag, otherwise
-/// {KEY}. They therefore share the hash slot of `key` if fits_cluster(key).
+/// Appends `suffix` to the stem of `key`, which is `key` itself if it has a hash tag, otherwise
+/// {KEY}. The result therefore shares the hash slot of `key` if fits_cluster(key).
 std::string auxiliary_key(const LockKey& key, std::string_view suffix) {
   const std::string stem = has_hash_tag(key.get()) ? key.get() : "{" + key.get() + "}";
   return stem + std::string(suffix);
@@ -65,13 +65,13 @@ std::string tagged_key(const LockKey& key, std::string_view open) {
       .append(kBracedSuffix);
 }
 
-/// As name_of(), but the name may be one that make_lock_key() refuses.
+/// Returns the lock name for `key` like name_of(), even if make_lock_key() would reject that name.
 std::optional<std::string> unchecked_name_of(std::string_view key, std::string_view prefix) {
   std::string text(key);
   const std::size_t close = text.rfind("}#");
   if (text.starts_with("{" + std::string(prefix)) && close != std::string::npos) {
     text = text.substr(1, close - 1) + text.substr(close + 1);
-    // The braces are part of the name, unless key_in_cluster() would have added them.
+    // Keep the braces as part of the name, unless key_in_cluster() would have added them.
     if (key_in_cluster(LockKey(text)).get() != key) text = key;
   }
   if (!text.starts_with(prefix) || text == prefix) return std::nullopt;
@@ -212,7 +212,7 @@ std::string archive_key(const LockKey& key, std::string_view id) {
   return archive_key(key, static_cast<std::uint32_t>(stable_hash(id) % kArchives));
 }
 
-/// FNV-1a. Its low bits depend only on the low bits of each byte, so the high bits are mixed in.
+/// Computes FNV-1a, then mixes its high bits into the low ones, which alone are poorly distributed.
 std::uint64_t stable_hash(std::string_view text) {
   constexpr std::uint64_t kOffsetBasis = 0xcbf29ce484222325;
   constexpr std::uint64_t kPrime = 0x100000001b3;

@@ -42,8 +42,8 @@ std::optional<std::string> name_of(std::string_view key, std::string_view prefix
 inline constexpr std::uint32_t kMaxSlots = 1000;
 /// The key of a slot, counted from 1: KEY#1, or {KEY}#1 if `same_hash_slot` is set.
 LockKey slot_key(const LockKey& key, std::uint32_t slot, bool same_hash_slot);
-/// The inverse of slot_key(); nullopt if no slot has this key. NAME#0, NAME#01 and numbers above
-/// kMaxSlots are therefore separate jobs.
+/// Splits a slot's key into the lock's key and the slot number; nullopt if it is no slot's key.
+/// NAME#0, NAME#01 and numbers above kMaxSlots are therefore separate jobs.
 std::optional<std::pair<LockKey, std::uint32_t>> split_slot(const LockKey& key);
 /// The keys of all slots, each an independent lock; only `key` itself if `count` is 1.
 std::vector<LockKey> slot_keys(const LockKey& key, std::uint32_t count, bool same_hash_slot);
@@ -69,8 +69,8 @@ std::string archive_key(const LockKey& key, std::uint32_t number);
 std::string archive_key(const LockKey& key, std::string_view id);
 /// A hash of `text` for stored names. It must not change between versions.
 std::uint64_t stable_hash(std::string_view text);
-/// The inverse of fence_key(), history_key(), occurrence_key(), archive_key() and pause_key();
-/// nullopt if `key` has another form, or its lock is not under `prefix`.
+/// Returns the lock to which a counter, history, record, archive or pause key belongs; nullopt if
+/// `key` has another form, or its lock is not under `prefix`.
 std::optional<LockKey> lock_of_auxiliary_key(std::string_view key, std::string_view prefix = {});
 /// The prefix of the lock's notification channels. Each waiter appends its run ID.
 std::string notification_channel(const LockKey& key);

@@ -39,13 +39,13 @@ std::string min_uptime_argument(const LeaseParameters& lease, bool heals) {
   return lease.multiple_servers ? "0" : "";
 }
 
-/// The argument KEEP_MS of lua/lib/release.lua.
+/// KEEP_MS for lua/lib/release.lua: "" deletes the key, "all" leaves it, a number retains it.
 std::string keep_argument(const core::Request& request) {
   if (request.keep.is_infinite()) return "all";
   return request.keep > Duration() ? std::to_string(request.keep.ms() + 1) : "";
 }
 
-/// Without a history, the lock key is the placeholder, because the user is permitted to access it.
+/// Returns the history key to pass, or without a history the lock key, which the ACL surely allows.
 std::string history_argument(const LeaseParameters& lease, const Request& request) {
   if (request.history == HistoryKey::none) return lease.key_of(request.attempt).get();
   return history_key(lease.key, request.history);
@@ -55,7 +55,7 @@ std::string ttl_argument(const LeaseParameters& lease, const Request& request) {
   return std::to_string(std::max(lease.ttl, request.keep).ms());
 }
 
-/// Appends the keys and the arguments of lua/lib/occurrence.lua, and then `last`.
+/// Builds the EVAL of `script`, adding the keys and arguments of lua/lib/occurrence.lua and `last`.
 Command with_occurrence(const LeaseParameters& lease, const char* script,
                         std::vector<std::string> keys, std::vector<std::string> arguments,
                         const Request& request, const std::string& last = "") {
@@ -196,7 +196,7 @@ bool has_types(const Reply& reply, const std::vector<Reply::Kind>& types) {
          std::ranges::equal(reply.elements, types, {}, &Reply::kind);
 }
 
-/// `reply_code` is held or foreign.
+/// Builds the outcome for a key that another client holds. `reply_code` is held or foreign.
 Outcome held_by(ReplyCode reply_code, const Reply& pttl, const Reply& holder) {
   Outcome outcome = make_outcome(reply_code);
   outcome.holder.remaining = remaining_from(pttl.integer);
@@ -208,8 +208,8 @@ Outcome held_by(ReplyCode reply_code, const Reply& pttl, const Reply& holder) {
     outcome.holder.id = "pause";
     return outcome;
   }
-  // A holder needs the same ID on all servers. For a run that is RUNID, because the attempt in its
-  // token may differ. For another client it is the whole value.
+  // Give the holder an ID that is the same on all servers: for a run its run ID, because the
+  // attempt in its token may differ; for another client the key's whole value.
   const std::optional<Holder> parsed = parse_holder(outcome.holder.token);
   outcome.holder.is_running = parsed && !parsed->finished;
   outcome.holder.is_retained = parsed && parsed->finished;
@@ -220,7 +220,7 @@ Outcome held_by(ReplyCode reply_code, const Reply& pttl, const Reply& holder) {
   return outcome;
 }
 
-/// `server` is the server's run_id, empty if unknown, or "-" if INFO is denied.
+/// Stores `server` in `outcome`: the server's run_id, "" if unknown, or "-" if INFO is denied.
 void set_server_id(const std::string& server, Outcome& outcome) {
   outcome.uptime_hidden = server == "-";
   if (!outcome.uptime_hidden) outcome.server_id = server;
@@ -230,7 +230,7 @@ ParsedReply absent(ReplyCode reply_code) {
   return {make_outcome(reply_code), FollowUp::confirm_absence};
 }
 
-/// With several slots the reply lists all of them, and the outcome describes the first to expire.
+/// Parses a HELD reply. If it lists several slots, the outcome describes the first to expire.
 ParsedReply parse_held(const Reply& reply) {
   std::vector<Reply::Kind> types{kInteger, kInteger, kText, kText};
   const std::size_t slots = types.size();
@@ -378,7 +378,7 @@ bool drop_optional_key(Request& request) {
     return true;
   }
   if (request.pause == PauseCheck::migrating) {
-    // Reads only the pause, which must prevent --on-error run even if the lock is unavailable.
+    // As a last resort read only the pause key, because a pause must prevent even --on-error run.
     request.pause = PauseCheck::alone;
     request.reads_starts = false;
     return true;
@@ -402,7 +402,7 @@ ParsedReply parse_reply(RequestKind kind, const Reply& reply) {
   }
   if (code == Code::not_recorded && has_types(reply, {kInteger, kText})) {
     Outcome outcome = to_outcome(redis::classify_error(reply.elements[1].text));
-    // A release has still freed the key, so it gets a reply code that causes no retry.
+    // Give a release a code that causes no retry: only recording has failed, and the key is free.
     if (kind == RequestKind::release) outcome.reply_code = ReplyCode::invalid_record;
     return {std::move(outcome)};
   }
@@ -421,7 +421,7 @@ ParsedReply parse_reply(RequestKind kind, const Reply& reply) {
 }
 
 ParsedReply parse_once_reply(Reply reply) {
-  // An error, or the reply for an invalid record, has none of the appended values.
+  // Parse an error or an invalid-record reply as usual: it lacks the four appended values.
   if (reply.elements.size() < 2) return parse_reply(RequestKind::acquire, reply);
   constexpr std::ptrdiff_t kAppended = 4;
   if (std::ssize(reply.elements) <= kAppended) return unexpected();

@@ -28,8 +28,8 @@ struct LeaseParameters {
   Duration ttl;
   /// Returns a make_token() result with this run_id, always the same for a given attempt.
   std::function<Token(core::Attempt)> token;
-  /// The start of an attempt in ms since the epoch, the same for all servers. It is the lower bound
-  /// for a new fencing token, so tokens increase even after a server has lost its data.
+  /// Returns when an attempt began, in ms since the epoch, the same for all servers. A new fencing
+  /// token is at least this, so tokens increase even after a server has lost its data.
   std::function<std::int64_t(core::Attempt)> wall_ms;
   /// A server with less uptime does not grant a new lock. Zero disables the check.
   Duration min_uptime;
@@ -37,7 +37,7 @@ struct LeaseParameters {
   std::int64_t wait_replicas = 0;
   /// The timeout for replicas and Sentinels to confirm a lock.
   Duration replica_timeout;
-  /// The user has set that timeout, so exceeding it does not count as a transient failure.
+  /// Whether the user has set `replica_timeout`. If so, exceeding it is not a transient failure.
   bool explicit_replica_timeout = false;
   /// For a nested run, the fencing token of the outer run. A nested run renews the outer lease but
   /// neither acquires nor releases it, and `token` always returns the token of the outer run.
@@ -48,13 +48,13 @@ struct LeaseParameters {
   bool multiple_servers = false;
   /// The ID of the run's occurrence; empty if it has none.
   std::string occurrence;
-  /// Stored with each start. If it has a schedule, each acquire also requests the server's time.
+  /// The schedule data stored with each start. With a schedule, an acquire also reads TIME.
   StartDetails details;
   /// Both KEY and {KEY} can exist under this prefix; see allows_twin_keys().
   bool may_have_twin = false;
 
   bool has_slots() const { return slots.size() > 1; }
-  /// Counted from 0.
+  /// The slot that `attempt` tries to acquire, counted from 0.
   std::uint32_t slot_of(core::Attempt attempt) const {
     return core::slot_of(attempt, static_cast<std::uint32_t>(slots.size()));
   }
@@ -71,11 +71,11 @@ enum class PauseCheck {
 
 /// A request of the lease, adapted to what one server accepts.
 struct Request : core::Request {
-  /// acquire, heal, release: where the run is recorded.
+  /// For an acquire, heal or release: the history key in which the run is recorded.
   HistoryKey history = HistoryKey::standard;
-  /// release: only record the end of the run, without accessing the lock.
+  /// For a release: only record the end of the run in the history, without accessing the lock.
   bool history_only = false;
-  /// release: only record `start`, without accessing the lock.
+  /// For a release: only store `start` in the occurrence record, without accessing the lock.
   bool start_only = false;
   PauseCheck pause = PauseCheck::read;
   /// With an occurrence: whether to use its archive in addition to the record.
@@ -87,7 +87,7 @@ struct Request : core::Request {
 redis::Command script_command(const LeaseParameters& lease, const Request& request);
 /// The Pub/Sub channel on which this run receives wait queue notifications.
 std::string waiter_channel(const LeaseParameters& lease);
-/// The channel shared by all that wait for the occurrence; empty if the run has none.
+/// The Pub/Sub channel of all runs that wait for this run's occurrence; empty if it has none.
 std::string occurrence_channel(const LeaseParameters& lease);
 
 /// For a request that fails during a slot migration (see needs_fewer_keys()): removes an optional
@@ -97,11 +97,11 @@ bool drop_optional_key(Request& request);
 /// What the caller must do in addition to reporting the outcome.
 enum class FollowUp {
   none,
-  /// Report, then close the connection, so that the server is discovered again.
+  /// Report the outcome, then close the connection, so that the master is discovered again.
   reconnect,
-  /// Send ROLE first: a missing lock counts only on a master. See confirm_absence().
+  /// Before reporting, send ROLE for confirm_absence(): a missing lock counts only on a master.
   confirm_absence,
-  /// Send ROLE first: a server without EVAL may be a Sentinel. See explain_no_eval().
+  /// Before reporting, send ROLE for explain_no_eval(): a server without EVAL may be a Sentinel.
   explain_no_eval,
 };
 
@@ -112,7 +112,7 @@ struct ParsedReply {
 
 ParsedReply parse_reply(core::RequestKind kind, const redis::Reply& reply);
 
-/// Parses the reply to an acquire with `reads_starts`.
+/// Parses the reply to an acquire for an occurrence, which also returns the occurrence's starts.
 ParsedReply parse_once_reply(redis::Reply reply);
 
 /// Parses the reply to the renewal with which a run joins another run's lease: granted, with

@@ -22,21 +22,21 @@ Duration remaining_from(std::int64_t pttl);
 
 /// The state of a lock key on one server.
 struct LockStatus {
-  /// False for a pause, which is not a holder.
+  /// Whether the key has a holder. False if it is missing or contains a pause.
   bool exists = false;
-  /// Infinite when it never expires.
+  /// The time until the key expires; infinite if it never does.
   Duration remaining;
   /// The key's value, possibly truncated; empty if the key is not a string.
   std::string holder;
   /// The last fencing token issued; 0 if there is none.
   std::uint64_t fence = 0;
-  /// If false, `fence` is unknown.
+  /// Whether the fencing counter is missing or a number. If false, `fence` is unknown.
   bool has_valid_counter = true;
   /// The length of the wait queue, including waiters that have died; nullopt after `queue_error`.
   std::optional<std::int64_t> waiting = 0;
   /// The wait queue exists. That is known even if the ACL denies the command that counts it.
   bool has_queue = false;
-  /// The server's error reply, not sanitized.
+  /// The server's error for reading the wait queue, not sanitized; empty if there was none.
   std::string queue_error;
   std::optional<Pause> pause;
 
@@ -47,9 +47,9 @@ struct LockStatus {
 /// The command that reads a LockStatus. `base_key` is `key` without its slot suffix and identifies
 /// the wait queue, which all slots share. Without it, the number of waiters is meaningless.
 redis::Command status_command(const LockKey& key, const std::optional<LockKey>& base_key);
-/// Reads `key` as a lock key, and no other key. The counter and the waiters are meaningless.
+/// The command that reads only `key`, as a lock key. Ignore the counter and waiters in its reply.
 redis::Command single_key_status_command(const std::string& key);
-/// Returns nullopt for an error or an unexpected reply.
+/// Parses the reply to status_command(); nullopt for an error or an unexpected reply.
 std::optional<LockStatus> parse_lock_status(const redis::Reply& reply);
 
 /// The command that deletes `key` if its value is still `holder`, and notifies the next waiter.
@@ -57,7 +57,7 @@ std::optional<LockStatus> parse_lock_status(const redis::Reply& reply);
 /// `ok` if the key was deleted and `not_found` if it did not exist. Any other means a new holder.
 redis::Command break_command(const LockKey& key, const LockKey& base_key, const std::string& holder,
                              std::optional<std::size_t> slot);
-/// The same without a notification, and without access to any other key.
+/// The command that deletes `key` if its value is still `holder`. It notifies no waiter.
 redis::Command delete_command(const LockKey& key, const std::string& holder);
 
 }  // namespace redlock::store

@@ -31,7 +31,7 @@ std::optional<core::Starts> parse_starts(std::string_view text);
 std::string invalid_record_text(std::string_view key);
 
 struct StoredOccurrence {
-  /// Decoded and not sanitized; never empty.
+  /// The occurrence's ID, decoded and not sanitized; never empty.
   std::string id;
   core::Starts starts;
 };
@@ -39,16 +39,16 @@ struct StoredOccurrence {
 /// Parses one line of a record; nullopt if it is malformed or has no starts.
 std::optional<StoredOccurrence> parse_occurrence(std::string_view line);
 
-/// The record of a lock on one server.
+/// The occurrence record of a lock on one server.
 struct OccurrenceRecord {
-  /// The last updated first. Empty if the key does not exist, or after an error.
+  /// The most recently updated occurrence is first. Empty if the key is missing, or after an error.
   std::vector<StoredOccurrence> occurrences = {};
-  /// The latest first.
+  /// The stored incidents, the latest first.
   std::vector<Notice> notices = {};
   Marks marks = {};
   /// Set if the record is unreadable or invalid.
   std::optional<redis::Failure> error = {};
-  /// The `error` is that the key contains other data.
+  /// Whether `error` is set because the key contains something other than a record.
   bool is_invalid = false;
 
   /// The occurrence ID of the run with this ID; empty if there is none.
@@ -57,8 +57,8 @@ struct OccurrenceRecord {
 
 /// The command that reads the record or archive `key`, without extending its expiry.
 redis::Command record_command(const std::string& key);
-/// Parses its reply. If `id` is given, malformed lines of other occurrences are skipped, as by a
-/// run for that ID. Otherwise they make the record invalid.
+/// Parses the reply to record_command(). A malformed line makes the record invalid, unless `id` is
+/// given and the line is for another occurrence: a run for `id` would skip it too.
 OccurrenceRecord parse_record(const redis::Reply& reply, std::string_view key,
                               std::string_view id = {});
 

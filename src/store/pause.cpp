@@ -10,7 +10,7 @@
 namespace redlock::store {
 namespace {
 
-/// Must match the pattern in lua/lib/pause.lua.
+/// The start of a stored pause. Must match the pattern in lua/lib/pause.lua.
 constexpr std::string_view kPausePrefix = "paused by ";
 
 }  // namespace
@@ -39,8 +39,7 @@ PauseReply parse_pause_reply(const redis::Reply& reply) {
   for (std::size_t i = 1; i < reply.elements.size(); ++i) {
     const std::vector<redis::Reply>& parts = reply.elements[i].elements;
     if (parts.size() != 3) continue;
-    // The host is "unknown" for a value that the script accepts as a pause but parse_pause()
-    // rejects.
+    // Use the host "unknown" if the script has accepted a pause that parse_pause() rejects.
     const Holder origin = parse_pause(parts[2].text).value_or(Holder{.host = "unknown"});
     const GlobPause pause{{origin, remaining_from(parts[0].integer)},
                           percent_decode(parts[1].text)};

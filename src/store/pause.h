@@ -16,7 +16,7 @@ namespace redlock::store {
 
 struct Pause {
   Holder origin;
-  /// Infinite if only --resume ends it.
+  /// The time until the pause ends; infinite if only --resume ends it.
   Duration remaining;
 };
 
@@ -24,7 +24,7 @@ struct Pause {
 std::optional<Holder> parse_pause(std::string_view value);
 
 struct GlobPause : Pause {
-  /// Not sanitized; empty for a pause by name.
+  /// The glob that has set the pause, not sanitized; empty for a pause by name.
   std::string glob = {};
 };
 

@@ -28,8 +28,8 @@ std::optional<std::int64_t> take_time(std::string_view& text) {
 std::optional<PauseLog> parse_pause_log(std::int64_t time, std::string_view value) {
   const std::optional<std::int64_t> excused_until = take_time(value);
   if (!excused_until) return std::nullopt;
-  take_time(value);  // `time` again
-  // Version 1.1.0 stores only when the last pause ends.
+  take_time(value);  // skips the copy of `time` that pause_log_command() stores
+  // A value that ends here is from version 1.1.0, which stores only when the last pause ends.
   if (value.empty()) return PauseLog{time, {{time, *excused_until}}, time - 1};
   PauseLog log{.time = time, .unknown_until = std::min(take_time(value).value_or(0), time)};
   do {

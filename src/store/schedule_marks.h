@@ -25,30 +25,30 @@ struct RefusedRun {
   StartDetails details = {};
 };
 
-/// The end of a pause that only --resume ends.
+/// The end time of a pause that lasts until --resume.
 inline constexpr std::int64_t kEndless = std::numeric_limits<std::int64_t>::max();
 
-/// When a job was paused. The pause key cannot tell, because it expires.
+/// The periods in which a job was paused. The pause key cannot tell that, because it expires.
 struct PauseLog {
-  /// Both ends are inclusive.
+  /// One pause, from `begin` to `end`, both inclusive.
   struct Period {
     std::int64_t begin = 0;
     std::int64_t end = 0;
   };
 
-  /// When this was written, by --pause or --resume.
+  /// When --pause or --resume has written this log.
   std::int64_t time = 0;
-  /// The earliest first.
+  /// The pauses, the earliest first.
   std::vector<Period> periods = {};
   /// All times until this one count as paused, because an older version has not stored which were.
   std::int64_t unknown_until = 0;
 };
 
-/// What the last pause by name has acknowledged.
+/// The failures and missed times that the last --pause NAME has acknowledged, so they do not alert.
 struct Acknowledgement {
-  /// The runs that have ended until this time. It precedes a run that was still in progress.
+  /// Runs that ended by this time are acknowledged. It precedes any run that was still in progress.
   std::int64_t failures = 0;
-  /// The scheduled times until this one.
+  /// Scheduled times up to this one are acknowledged.
   std::int64_t misses = 0;
 
   friend auto operator<=>(const Acknowledgement&, const Acknowledgement&) = default;
@@ -60,7 +60,7 @@ struct Marks {
   std::optional<RefusedRun> schedule = {};
   /// The last run that a pause has refused. This also covers the pauses of version 1.0.0.
   std::optional<RefusedRun> paused = {};
-  /// Has at least one period.
+  /// When the job was paused. If set, it has at least one period.
   std::optional<PauseLog> pauses = {};
   std::optional<Acknowledgement> acknowledged = {};
 };
@@ -78,11 +78,11 @@ struct RepeatedStart {
   std::int64_t next_due = 0;
 };
 
-/// The command that stores `repeat` at `time`.
+/// The command that stores `repeat` as a mark of the lock `key`; `time` is the current time.
 redis::Command repeated_start_command(const LockKey& key, std::int64_t time,
                                       const RepeatedStart& repeat);
-/// From its reply, the mark that it has replaced. nullopt after an error, or if there was no
-/// different one.
+/// Returns the previous mark from the reply to repeated_start_command(); nullopt after an error, or
+/// if there was no different one.
 std::optional<RepeatedStart> parse_replaced_repeat(const redis::Reply& reply);
 
 /// Parses the marks of a record, with a tab before each. Malformed and unknown ones are skipped.

@@ -9,7 +9,7 @@
 namespace redlock::store {
 namespace {
 
-/// Rejects values whose sums could overflow.
+/// Parses a number; nullopt also if it is so large that a sum of such numbers could overflow.
 std::optional<std::int64_t> parse_stored_number(std::string_view text) {
   constexpr std::int64_t kLimit = std::int64_t{1} << 48U;
   const std::optional<std::int64_t> number = parse_integer<std::int64_t>(text);
@@ -58,7 +58,7 @@ StartDetails parse_details(std::string_view text) {
 }
 
 StartDetails details_of(const core::Start& start) {
-  // Takes the last bracket, because older versions do not escape those in the host name.
+  // Reads the note from the last " [", because older versions do not escape '[' in the host name.
   const std::size_t open = start.token.rfind(" [");
   if (open == std::string::npos) return {};
   std::string_view text = std::string_view(start.token).substr(open + 2);

@@ -10,7 +10,7 @@
 
 namespace redlock::store {
 
-/// All of it is absent in an archive and from version 1.0.0. Times are in seconds since the epoch.
+/// Times are in seconds since the epoch. Archived starts and those of 1.0.0 have no details.
 struct StartDetails {
   /// schedule::canonical_text() and schedule::zone_name(); empty without --schedule, or if unknown.
   std::string schedule = {};
@@ -18,7 +18,7 @@ struct StartDetails {
   /// When the occurrence and the following one are due; 0 without --schedule.
   std::int64_t due = 0;
   std::int64_t next_due = 0;
-  /// The schedule has schedule::DstRule::systemd. Version 1.1.0 ignores this.
+  /// Whether the schedule follows systemd's rule for daylight saving time. 1.1.0 ignores this.
   bool has_systemd_dst = false;
   /// How many seconds the host's clock is ahead of the server's; nullopt if that is unknown.
   std::optional<std::int64_t> clock_offset = {};

@@ -14,28 +14,28 @@ namespace redlock::store {
 
 /// The process that acquired a lock, as recorded in its token.
 struct Holder {
-  /// Escaped and truncated when formatted or parsed.
+  /// The host name, which is escaped and truncated when a token is formatted or parsed.
   std::string host;
   std::int64_t pid = 0;
-  /// Seconds since the epoch, by that host's clock.
+  /// When the lock was acquired, in seconds since the epoch by that host's clock.
   std::int64_t since = 0;
   /// COMMAND has ended, but the lock is retained until it expires.
   bool finished = false;
-  /// Both are empty for a run without --note, and `note` requires `user`. They are escaped and
-  /// truncated when formatted or parsed.
+  /// The user name and the --note text; both are empty without --note, and `note` requires `user`.
+  /// They are escaped and truncated when a token is formatted or parsed.
   std::string user = {};
   std::string note = {};
 };
 
-/// Makes a host name printable, as the kernel accepts any bytes, and escapes the '[' of a note.
+/// Returns `host` as a token stores it: printable, and with '[' escaped, which would start a note.
 std::string stored_host(std::string_view host);
-/// The ORIGIN part of a token; see store/README.md.
+/// Formats the ORIGIN part of a token: `HOST:PID:SINCE`, or `HOST [USER: NOTE]:PID:SINCE`.
 std::string format_origin(const Holder& holder);
 Token make_token(std::string_view run_id, core::Attempt attempt, const Holder& holder);
 
 /// Removes the user and the note from a token.
 std::string without_note(std::string token);
-/// The inverse of format_origin(); nullopt if malformed.
+/// Parses the ORIGIN part of a token, as format_origin() writes it; nullopt if it is malformed.
 std::optional<Holder> parse_origin(std::string_view text);
 /// Parses a token written by make_token(); nullopt for any other value.
 std::optional<Holder> parse_holder(std::string_view token);

@@ -15,7 +15,7 @@
 -- The lock is refused after this many starts by other runs, as a shortcut for core::is_exhausted.
 -- '0' means no limit, and '-1' always refuses it.
 local LIMIT = ARGV[7]
--- The result of store::format_schedule(). Absent or '' without --schedule.
+-- The run's schedule, from store::format_schedule(), or false without --schedule.
 local schedule = ARGV[8] ~= '' and ARGV[8]
 -- A hash of the lock key. Present only if both KEY and {KEY} can exist, which share one record.
 local OWNER = ARGV[9]
@@ -39,8 +39,8 @@ local function mark_refusal(starts, paused)
   if text then redis.pcall('SET', RECORD_KEY, text, 'PX', RECORD_TTL_MS) end
 end
 
--- The first of the two locks marks the record as its own. The other is refused, because it would
--- otherwise skip occurrences that it has never run.
+-- If KEY and {KEY} share this record, the first of them to run marks it as its own. The other is
+-- refused, because it would otherwise skip occurrences that it has never run.
 if OWNER then
   local text, other = with_mark(redis.pcall('GET', RECORD_KEY), 'owner', '0', OWNER)
   if other then return {SHARED_RECORD} end
@@ -62,7 +62,7 @@ else
   if schedule and reply[1] ~= OK then mark_refusal(stored.starts, reply.paused) end
 end
 if reply[1] ~= OK and HISTORY_KEY ~= LOCK_KEY then previous = previous_run('', read_history('')) end
--- Ignores an error, because the permission for TIME is optional.
+-- Reads the server's time for a scheduled run. An error is ignored, because TIME is optional.
 local time = schedule and redis.pcall('TIME')
 local seconds = ''
 if time and not is_error(time) then seconds = ('%.0f'):format(tonumber(time[1])) end

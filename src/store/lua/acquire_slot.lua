@@ -5,7 +5,7 @@
 
 -- The keys of all slots start at this index of KEYS.
 local FIRST_SLOT = 5
--- '#N', counted from 1.
+-- The suffix of the slot to acquire: '#N', counted from 1.
 local SLOT = ARGV[4]
 
 local reply, previous = acquire(SLOT)

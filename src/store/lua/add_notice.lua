@@ -5,9 +5,9 @@
 --#include lib/record.lua
 
 local RECORD_KEY = KEYS[1]
--- The reporter, unless an earlier notice decides.
+-- The run that becomes the reporter, unless an earlier notice has already named one.
 local RUN_ID = ARGV[1]
--- In seconds since the epoch. Further notices with CAUSE are not reported before QUIET_UNTIL.
+-- The end of the quiet period, in seconds since the epoch. Until then CAUSE is not reported again.
 local QUIET_UNTIL = ARGV[2]
 -- A SUBJECT is reported once. If CAUSE has a ':', as in 'schedule:HASH', once for each such CAUSE.
 local CAUSE = ARGV[3]
@@ -15,7 +15,7 @@ local CAUSE = ARGV[3]
 local SUBJECT = ARGV[4]
 local TIME = ARGV[5]
 local DETAILS = ARGV[6]
--- A quiet period no longer applies if its notice is older than this.
+-- When the problem began. The quiet period of a notice from before that time does not apply.
 local SINCE = ARGV[7]
 local OCCURRENCE = ARGV[8]
 local HOLDER = ARGV[9]
@@ -38,7 +38,7 @@ if starts:find(' ' .. HOLDER .. '.', 1, true) then return {OK, '-', '0'} end
 -- PEXPIRE comes first: once a script has written, it may use SET even when memory is full.
 redis.call('PEXPIRE', RECORD_KEY, RECORD_TTL_MS)
 local kept, reporter, quiet_until, has_cause = {''}, RUN_ID, QUIET_UNTIL, false
--- Notices without a subject have their own limit, so that many skips do not displace them.
+-- Counts notices with and without a subject separately, so many skips do not displace the latter.
 local counts = {[true] = 0, [false] = 0}
 counts[SUBJECT == '-'] = 1
 for notice in notices:gmatch('\t[^\t]+') do

@@ -9,7 +9,7 @@
 
 local RECORD_KEY = KEYS[1]
 local OCCURRENCE = ARGV[1]
--- 'cancelled TOKEN' for each start, with a tab before each.
+-- The starts to cancel: 'cancelled TOKEN' for each, with a tab before each.
 local STARTS = ARGV[2]
 
 -- A key with this many lines gets no new one, so it stays within the limits of lib/occurrence.lua.

@@ -2,7 +2,7 @@
 -- of a script, so it uses one MGET. That permission is optional, and PTTL is the fallback.
 --#include lib/common.lua
 
--- Lua 5.1 has only the global function, and Lua 5.4 only the other.
+-- `unpack` is a global in Lua 5.1, and `table.unpack` in Lua 5.4.
 -- luacheck: read globals table.unpack
 local values = redis.pcall('MGET', (table.unpack or unpack)(KEYS))
 local found = {}

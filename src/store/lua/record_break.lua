@@ -7,7 +7,7 @@ local HISTORY_KEY = KEYS[1]
 local TOKEN = ARGV[1]
 -- 'broken' after --break, or 'unknown' once the missing result has been reported.
 local OUTCOME = ARGV[2]
--- Inserted after HOST. May be empty.
+-- Text to insert after the host in the entry, such as who has used --break. May be empty.
 local NOTE = ARGV[3]
 
 local ID_DIGITS = 8

@@ -8,15 +8,15 @@
 
 -- The pause key or the lock key.
 local TARGET_KEY = KEYS[1]
--- Without whitespace. A glob replaces only its own pause; '' stands for a name, which replaces all.
+-- The encoded glob, whose pause alone is replaced; '' for a pause by name, which replaces all.
 local GLOB = ARGV[1]
 local NOW_MS = ARGV[2]
--- Absent to end the pause of GLOB or, if the key has no line for GLOB, those of all globs.
+-- The pause to store. If absent, ends the pause of GLOB or, if it has no line, those of all globs.
 local PAUSE = ARGV[3]
--- -1 for a pause without an end.
+-- How long PAUSE lasts; -1 if it has no end.
 local TTL_MS = ARGV[4]
 
--- The END of a pause without an end: 2^53 - 1.
+-- The stored end time of a pause that has no end: 2^53 - 1.
 local NEVER = 9007199254740991
 local MAX_LINES = 16
 

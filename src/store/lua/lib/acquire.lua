@@ -8,7 +8,7 @@ local FENCE_KEY = KEYS[3]
 local PAUSE_KEY = KEYS[4]
 -- ARGV[1] is TOKEN.
 local TTL_MS = ARGV[2]
--- These share one argument, because the request of ../acquire.lua must not exceed ten.
+-- Three values are packed into ARGV[3], so that ../acquire.lua stays within ten arguments.
 --   min_uptime: in seconds. With '0', INFO only identifies the server; with '', it is not sent.
 --   pause_check: only 'read' reads PAUSE_KEY. 'skip' ignores it, 'migrating' also refuses a free
 --     lock, and 'granted' means that the run already holds the lease.
@@ -64,7 +64,7 @@ local function acquire(slot, refusal)
   local run = TOKEN:match('^%x+%.')
   -- A lock that is reserved for this run (RUNID.0) counts as free; see notify.lua.
   if holder == run .. '0' then holder = false end
-  -- A run that holds the lease overwrites the copy of a pause. The pause key still applies.
+  -- A lease holder overwrites a pause copied into the lock key. The pause key still applies.
   if pause_check == 'granted' and is_pause(holder) then holder = false end
   if holder then
     if holder:sub(1, #run) ~= run then
@@ -75,7 +75,7 @@ local function acquire(slot, refusal)
   if uptime and min_uptime ~= '0' and uptime < tonumber(min_uptime) then
     refusal = refusal or {BELOW_MIN_UPTIME, uptime}
   end
-  -- A refusal deletes the key of an earlier attempt, because the client sends no release after it.
+  -- When refusing, deletes the key of our earlier attempt, because the client will not release it.
   -- That key gives no right to the lock: a snapshot may have restored it over a contender's.
   if refusal and holder ~= TOKEN then
     if holder then redis.pcall('DEL', LOCK_KEY) end

@@ -20,9 +20,9 @@ local MAX_HOLDER_BYTES = 512
 -- the connection on a reply of more than 16 MiB.
 local MAX_RECORD_BYTES = 15000000
 
--- A server that replicates scripts as text, such as Redis 6 with `lua-replicate-commands no`,
--- rejects a write after PTTL, INFO or TIME. This selects the replication of commands instead. Some
--- servers do not have the function.
+-- Makes the server replicate the script's commands. One that replicates the script's text, such as
+-- Redis 6 with `lua-replicate-commands no`, rejects a write after PTTL, INFO or TIME. Some servers
+-- do not have the function.
 pcall(redis.replicate_commands)
 
 -- Returns the error text if `reply`, a result of redis.pcall(), is an error.
@@ -30,7 +30,7 @@ local function is_error(reply)
   return type(reply) == 'table' and reply.err
 end
 
--- A key that is not a string belongs to another application and is never modified.
+-- Whether `reply` is WRONGTYPE. Such a key belongs to another application and is never modified.
 local function is_wrong_type(reply)
   return is_error(reply) and reply.err:find('WRONGTYPE')
 end

@@ -6,7 +6,7 @@
 local HISTORY_KEY = KEYS[2]
 local TOKEN = ARGV[1]
 
--- 90 days, as in store/history.h.
+-- A history expires 90 days after its last update. Must equal kHistoryTtl in store/history.h.
 local HISTORY_TTL_MS = 7776000000
 local MAX_HISTORY_BYTES = 2048
 local MAX_ENTRIES_BYTES = 1984
@@ -66,7 +66,7 @@ local function read_history(result)
   local text = redis.pcall('GET', HISTORY_KEY) or ''
   if is_error(text) then return end
   local clock, max_fence, success, count, offset = text:match('^(%d+) (%d+) (%d+) (%d+)\n()')
-  -- A missing or corrupt history is replaced.
+  -- Treats a missing or corrupt history as empty, so that the next write replaces it.
   if not clock or #text > MAX_HISTORY_BYTES then return '', 1, 0, 0, 0, 1 end
   local ttl = redis.pcall('PTTL', HISTORY_KEY)
   if is_error(ttl) then return end
@@ -86,15 +86,15 @@ local function record_run(result, slot, fence)
   local text, clock, max_fence, success, count, offset = read_history(result)
   if not text then return end
   local id, attempt = TOKEN:sub(1, ID_DIGITS), TOKEN:match('%.%d+')
-  -- The position of the newline before this run's entry.
+  -- Finds the newline before this run's entry, if it has one.
   local found = text:find('\n' .. id .. '.', 1, true)
 
   local entries, at = '', clock
-  -- The note is omitted, because it would displace other entries.
+  -- Takes HOST:PID:SINCE from the token, without the note, which would displace other entries.
   local origin = (TOKEN:match('@(.*)') or ''):gsub(' %[.*%]', ''):gsub('%c', '?')
   if found then
     local old_attempt, old_slot, old_at = text:match('^(%.%d+)(#?%d*) (%d+)', found + ID_DIGITS + 1)
-    -- A delayed release of a failed attempt must not remove a later attempt's entry.
+    -- Keeps a later attempt's entry when the delayed release of a failed attempt arrives.
     if result == '' and old_attempt ~= attempt then return end
     -- Adds '!' (lock lost) after a --break, which a run misses if it ends before its next renewal.
     local old_outcome, old_origin = text:match('^%S* ?%S* ?%S* ?(%S*) ?([^\n]*)', found + 1)

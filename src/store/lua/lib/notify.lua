@@ -3,7 +3,7 @@
 --#include lib/release.lua
 
 local QUEUE_KEY = KEYS[3]
--- ':N', counted from 0, or '' for a lock without slots.
+-- The slot to name in notifications: ':N', counted from 0, or '' for a lock without slots.
 local SLOT = ARGV[4]
 
 local RUN_ID_DIGITS = 32
@@ -47,10 +47,10 @@ local function release_and_notify()
     return {HELD, redis.call('PTTL', LOCK_KEY), holder:sub(1, MAX_HOLDER_BYTES)}
   end
 
-  -- Standbys come first, because Redis delivers the last message of a script first.
+  -- Notifies the backup waiters before the first, because Redis delivers the last message first.
   notify_standbys()
   local waiter = notify_first()
-  -- Reserve the lock for that waiter, or the contender nearest to the server would always win.
+  -- Reserves the lock for the notified waiter, or the client nearest the server would always win.
   if waiter and deleted then redis.pcall('SET', LOCK_KEY, waiter .. '.0', 'PX', RESERVATION_MS) end
   return reply
 end

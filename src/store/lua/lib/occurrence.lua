@@ -4,16 +4,16 @@
 
 -- Every script that includes this file takes these arguments; unused positions are padded.
 local RECORD_KEY = KEYS[5]
--- RECORD_KEY again if the archive is not accessible.
+-- The occurrence's archive, or RECORD_KEY again if the archive is not accessible.
 local ARCHIVE_KEY = KEYS[6]
 local OCCURRENCE = ARGV[5]
--- 'STATE TOKEN', or '' if there is nothing to record.
+-- The start to record, as 'STATE TOKEN', or '' if there is none.
 local START = ARGV[6]
 
 local MAX_OCCURRENCES = 64
--- Further lines in the record, for occurrences that have no current copy in an archive.
+-- How many more lines the record keeps for occurrences that have no current copy in an archive.
 local MAX_UNARCHIVED = 64
--- With 10,000 IDs an archive has 78 on average. The chance that any exceeds this is below 1e-7.
+-- The most lines per archive. With 10,000 IDs the mean is 78, and the odds of overflow below 1e-7.
 local MAX_ARCHIVED = 140
 -- The limits per occurrence for the starts of other runs. A success is never dropped.
 local MAX_STARTS = 100

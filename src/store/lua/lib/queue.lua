@@ -4,10 +4,10 @@ local LOCK_KEY = KEYS[1]
 local FENCE_KEY = KEYS[2]
 local QUEUE_KEY = KEYS[3]
 local RUN_ID = ARGV[1]
--- The score from an earlier request, or '0' to join at the end.
+-- This run's queue position (sorted set score) from an earlier request, or '0' to join at the end.
 local SCORE = ARGV[2]
 
--- Longer than a waiter's maximum polling interval.
+-- The queue expires this long after the last join; more than a waiter's longest polling interval.
 local QUEUE_TTL_MS = 180000
 
 local try = redis.pcall
@@ -26,7 +26,7 @@ local function enqueue(ttl, holder)
   end
   local err = is_error(try('ZADD', QUEUE_KEY, score, RUN_ID))
     or is_error(try('PEXPIRE', QUEUE_KEY, QUEUE_TTL_MS))
-    -- This channel has no subscribers. The call tests whether a release is permitted to publish.
+    -- Tests whether a release will be permitted to publish; nobody subscribes to this channel.
     or is_error(try('PUBLISH', QUEUE_KEY, ''))
   local rank = try('ZRANK', QUEUE_KEY, RUN_ID)
   err = err or is_error(rank)

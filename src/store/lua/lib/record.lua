@@ -1,7 +1,7 @@
 -- Parses an occurrence record or an archive; see "Occurrence record" in store/README.md.
 --#include lib/common.lua
 
--- 400 days.
+-- A record or an archive expires 400 days after its last use.
 local RECORD_TTL_MS = 34560000000
 
 local header = 'occurrences\n'

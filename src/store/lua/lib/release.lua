@@ -3,8 +3,8 @@
 
 local LOCK_KEY = KEYS[1]
 -- KEYS[2] is HISTORY_KEY, or LOCK_KEY again if no history is kept. ARGV[1] is TOKEN.
--- '' deletes the key and 'all' leaves it unchanged. A number retains it for that many ms, with '+'
--- appended to the token to mark the run as finished.
+-- What to do with the lock key: '' deletes it, 'all' leaves it unchanged, and a number retains it
+-- for that many ms, with '+' appended to the token to mark the run as finished.
 local KEEP_MS = ARGV[2]
 -- 'DURATION OUTCOME' for the history, or '' if COMMAND did not run; see record_run().
 local RESULT = ARGV[3]

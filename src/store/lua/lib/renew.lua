@@ -1,7 +1,7 @@
 --#include lib/common.lua
 
 local LOCK_KEY = KEYS[1]
--- Optional. Without it, FENCE is ignored.
+-- The key of the fencing counter. It is optional; without it, FENCE is ignored.
 local FENCE_KEY = KEYS[2]
 local TOKEN = ARGV[1]
 local TTL_MS = ARGV[2]
