@@ -13,12 +13,12 @@ struct Bounds {
   Time latest = 0;
 };
 
-/// The scheduled time that `event` has stored, or an upper bound if it has stored none. The time of
-/// the event replaces a value that is too far in the future.
+/// The scheduled time that `event` was run for, or an upper bound if it has stored none. A value
+/// that is too far in the future is replaced by the time of the event.
 Time own_time(const Event& event) {
   if (event.has_schedule())
     return event.details.due <= event.end() + kMaxEarlySeconds ? event.details.due : event.time;
-  // The host has chosen the occurrence by its own clock.
+  // Uses the start time by the host's own clock, because that has selected the occurrence.
   const Time by_host = event.run->origin.since;
   return (by_host <= event.end() + kMaxEarlySeconds ? by_host : event.time) + kLookAheadSeconds;
 }
@@ -29,8 +29,8 @@ Time scheduled_time(const Event& event, ScheduledTimes& times) {
   return event.has_schedule() ? own : times.occurrence_at(own - kLookAheadSeconds);
 }
 
-/// A success counts for all times until its end, and for its own time even if it has started early.
-/// Returns 0 if the job has never succeeded.
+/// The time up to which all scheduled times are done; 0 if the job has never succeeded. A success
+/// covers all times until its end, and its own time even if it has started early.
 Time done_until(const Job& job, const Events& events) {
   Time time = job.history.success_age ? job.now - job.history.success_age->ms() / 1000 : 0;
   for (const Event& event : events) {
@@ -41,7 +41,7 @@ Time done_until(const Job& job, const Events& events) {
   return time;
 }
 
-/// The latest time until which the job may have succeeded without that being certain.
+/// Like done_until(), for runs that may have succeeded: unconfirmed successes and unrecorded runs.
 Time possibly_done_until(const Job& job, const Schedule& schedule) {
   const RunHistory& history = job.history;
   Time time = 0;

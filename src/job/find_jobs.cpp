@@ -21,8 +21,8 @@ constexpr std::size_t kMaxResultBytes = 256'000'000;
 constexpr std::size_t kEntryOverhead = 80;
 /// How far the clock of a run's host may be behind ours.
 constexpr std::int64_t kClockToleranceMs = 5000;
-/// Each page costs a connection and a few round trips per server. A parsed history takes about
-/// 6 KiB per server.
+/// How many jobs are read at once. Each such page costs a connection and a few round trips per
+/// server, and a parsed history takes about 6 KiB per server.
 constexpr std::size_t kHistoriesPerPage = 500;
 constexpr std::size_t kLocksPerPage = 4000;
 
@@ -42,7 +42,7 @@ std::string scan_pattern(const config::Config& config, bool finds_all) {
     pattern += is_range ? "?" : "[" + store::escape_pattern(std::string{previous, c}) + "]";
     previous = c;
   }
-  // Every job has a fencing counter.
+  // To find all jobs, match only the keys that end in ":fence", as every job's counter does.
   return pattern + (finds_all ? "*:fence" : "*");
 }
 
@@ -64,11 +64,11 @@ class JobScan : public KeyScan {
         finds_all_(finds_all) {}
 
   struct Found {
-    /// If false, the job consists only of `counter`: its runs have not written a history.
+    /// Whether the job must be read. If not, its runs wrote no history, so it has only `counter`.
     bool needs_read = false;
     std::uint64_t counter = 0;
   };
-  /// By lock key. All names match the glob.
+  /// The jobs whose names match the glob, by lock key.
   std::map<std::string, Found> found;
   /// With `finds_all`: the keys of slots that are held or were used recently, by their job's key.
   std::map<std::string, std::set<std::string>> slots;
@@ -92,7 +92,7 @@ class JobScan : public KeyScan {
     const LockKey lock =
         store::lock_of_auxiliary_key(key, config_.lock.prefix).value_or(LockKey(key));
     if (!matches(lock)) return;
-    // Without a prefix any key could be a lock, so it counts only with an expiry or a counter.
+    // Without a prefix, any key could be a lock, so accept only one with an expiry or a counter.
     const bool has_prefix = !config_.lock.prefix.empty();
     if (key == lock.get()) return has_prefix ? add(lock) : add_if_exists(lock, key, /*min_pttl=*/0);
     if (key == store::pause_key(lock)) return add(lock);
@@ -116,11 +116,11 @@ class JobScan : public KeyScan {
     const auto counter = parse_integer<std::int64_t>(text);
     if (!counter) return add(lock);
     if (*counter < started_ms_ - store::kHistoryTtl.ms()) return;
-    // A slot is always read, because its runs are in the history of its job.
+    // Always reads a key that may be a slot, because its runs are in the history of its job.
     add(lock, {.needs_read = store::split_slot(lock).has_value(),
                .counter = static_cast<std::uint64_t>(*counter)});
     if (*counter < started_ms_ - kClockToleranceMs) return;
-    // The job has run during the scan, so SCAN may have missed its new history.
+    // Looks for the history directly: the job ran during the scan, so SCAN may have missed it.
     add_if_exists(lock, store::history_key(lock, store::HistoryKey::standard));
     add_if_exists(lock, store::history_key(lock, store::HistoryKey::tagged));
   }
@@ -185,11 +185,11 @@ Problems problems_of_scans(const JobScans& scans) {
 
 struct JobName {
   std::string name;
-  /// Owned by a scan.
+  /// The job's lock key, which is owned by a JobScan.
   const std::string* key;
 };
 
-/// Sorted, and each job once.
+/// The jobs that the `scans` have found, sorted by name and without duplicates.
 std::vector<JobName> names_of(const JobScans& scans, const std::string& prefix) {
   std::vector<JobName> names;
   for (const JobScan& scan : scans) {
@@ -231,7 +231,7 @@ const JobScan* locate(const JobScans& scans, std::size_t server_index, JobCopy& 
   return nullptr;
 }
 
-/// Fills the copies of one server.
+/// Reads one server's copy of each job in `page`.
 void read_page(const config::Config& config, client::BatchClient& client, const ReadPlan& plan,
                JobScans& scans, std::size_t server_index, std::span<JobCopies> page) {
   std::vector<redis::Endpoint> nodes;

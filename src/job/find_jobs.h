@@ -9,13 +9,13 @@
 
 namespace redlock::job {
 
-/// `may_miss_jobs` is set if the listing is already known to be incomplete. Returns false if what
-/// the action shows of `job` depends on servers that have failed. No request is pending during a
-/// call, so it may block.
+/// Receives each job; `may_miss_jobs` says that the listing is known to be incomplete. Returns
+/// false if what the action shows of `job` depends on servers that have failed. No request is
+/// pending during a call, so it may block.
 using OnJob = std::function<bool(Job& job, bool may_miss_jobs)>;
 
 struct ListingResult {
-  /// Without duplicates, and limited in number.
+  /// The failures of servers, without duplicates and limited in number.
   Problems problems;
   /// No job is missing, and a quorum was read for each.
   bool is_complete = true;

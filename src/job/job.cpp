@@ -69,7 +69,7 @@ const Run* Job::last_ended() const {
 
 std::optional<std::int64_t> Job::last_success() const {
   if (!history.success_age) return schedule ? schedule->last_success : std::nullopt;
-  // Uses the end of a listed run if possible. Our clock minus its age would vary by a second.
+  // Prefers the end time of a listed run, because `now` minus the age would vary by a second.
   for (const Run& run : history.runs) {
     if (run.is_success() && run.age == history.success_age)
       return run.started + run.took.value_or(Duration()).ms() / 1000;

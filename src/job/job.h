@@ -39,12 +39,12 @@ struct Lock {
     bool has_key() const { return status && status->exists; }
   };
 
-  /// NAME or NAME#N; not sanitized.
+  /// The lock's name, NAME or NAME#N; not sanitized.
   std::string name;
   LockKey key;
-  /// Counted from 1; 0 for the key without a slot suffix.
+  /// The slot number, counted from 1; 0 for the key without a slot suffix.
   std::uint32_t slot = 0;
-  /// In the order of the URLs.
+  /// The lock's state on each server, in the order of the URLs.
   std::vector<Server> servers = {};
   State state = State::unknown;
   /// The holder that most servers have, or nullopt if none has the key, and how many have it.
@@ -68,9 +68,9 @@ struct Lock {
 /// A run that has acquired the lock. Its state is `unknown` if it has ended without a recorded
 /// result, and `unrecorded` if it did not write a history.
 struct Run : store::HistoryEntry {
-  /// In seconds since the epoch, by the clock of the run's host or, if that is clearly wrong, ours.
+  /// The start, in seconds since the epoch, by its host's clock or, if that is clearly wrong, ours.
   std::int64_t started = 0;
-  /// Not sanitized. Empty if the run had no occurrence, or no record lists the run.
+  /// The run's occurrence ID, not sanitized. Empty if it had none, or no record lists the run.
   std::string occurrence = {};
 
   bool is_running() const { return state == store::RunState::running; }
@@ -83,7 +83,7 @@ struct Run : store::HistoryEntry {
 enum class Answer { yes, no, unknown };
 
 struct RunHistory {
-  /// The latest first: 20 at most, unless more are running.
+  /// The recent runs, the latest first: 20 at most, unless more are running.
   std::vector<Run> runs = {};
   /// The time since the last success, which may no longer be in `runs`.
   std::optional<Duration> success_age = {};
@@ -118,10 +118,10 @@ struct OccurrenceStatus {
     unknown,     ///< no success was found, and no quorum could be read
   };
 
-  /// Not sanitized. Empty only if the state is unknown.
+  /// The occurrence's ID, not sanitized. Empty only if the state is unknown.
   std::string id;
   State state = State::unknown;
-  /// The starts that count: the successful or running one first, then the latest first.
+  /// The starts that are not cancelled: a successful or running one first, then the latest first.
   core::Starts starts = {};
   /// --attempts of this invocation, because the record stores no limit. 0: no limit.
   std::uint32_t max_starts = 0;
@@ -139,13 +139,13 @@ inline constexpr std::int64_t kMaxEarlySeconds = 15LL * 60;
 /// The schedule of a job's latest run with --schedule, and what follows from it. Times are in
 /// seconds since the epoch; due_time.h has the rules.
 struct Schedule {
-  /// As in store::StartDetails; not sanitized.
+  /// The schedule and its time zone, as in store::StartDetails; not sanitized.
   std::string expression;
   std::string zone;
   schedule::DstRule dst_rule = schedule::DstRule::cron;
   /// The latest other schedule or zone, if recent runs alternate between several.
   std::optional<store::StartDetails> alternative = {};
-  /// Why this host cannot compute scheduled times; printable. It then has only the stored ones.
+  /// Why this host cannot compute scheduled times and knows only the stored ones; empty if it can.
   std::string problem = {};
 
   /// The scheduled time for which the job still has to succeed. If that is unknown, because of
@@ -179,15 +179,15 @@ struct PauseSpread {
 };
 
 struct Job {
-  /// Not sanitized.
+  /// The job's NAME; not sanitized.
   std::string name;
   LockKey key;
   /// The name refers to one slot of a job with several.
   bool is_slot = false;
 
-  /// The lock, or with --slots all of those slots. Never empty.
+  /// The job's lock or, with --slots N, its N slots. Never empty.
   std::vector<Lock> locks = {};
-  /// The other slots that the job has used.
+  /// The slots that the job has used, but that are not in `locks`.
   std::vector<Lock> other_slots = {};
   /// Whether a run could start now, as far as the locks and the pause decide that.
   Answer is_available = Answer::unknown;
@@ -199,7 +199,7 @@ struct Job {
   /// The past pauses and the current one, whose period ends at `now` if it is endless.
   store::PauseLog pause_log = {};
   store::Acknowledgement acknowledged = {};
-  /// Only the servers that could not be read can tell whether the job is paused.
+  /// Whether it depends on the servers that could not be read if the job is paused.
   bool is_pause_unknown = false;
   /// No pause was found, but the ACL of a server denies the pause key.
   bool is_pause_denied = false;
@@ -222,7 +222,7 @@ struct Job {
 
   /// One for each server whose locks, pause, history, record, counters or queue could not be read.
   Problems problems = {};
-  /// Those servers whose locks or pause could not be read.
+  /// One for each server whose locks or pause could not be read; a subset of `problems`.
   Problems lock_problems = {};
   /// The servers whose ACL omits the history, if the action does not require it.
   Problems history_denials = {};
@@ -242,7 +242,7 @@ struct Job {
   /// If `is_available` is unknown, sets the state of every lock to `unknown`, because printing
   /// `free` or `split` would be misleading.
   void mark_undecided_locks();
-  /// `locks`, then `other_slots`.
+  /// Returns pointers to all of `locks`, followed by all of `other_slots`.
   std::vector<const Lock*> all_locks() const;
   /// Whether to show `one` as "paused" instead of "free".
   bool is_only_paused(const Lock& one) const { return pause && one.state == Lock::State::free; }

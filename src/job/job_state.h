@@ -6,8 +6,8 @@
 
 namespace redlock::job {
 
-/// The tolerance unless --overdue gives one. It exceeds the 10 minutes by which the packaged
-/// systemd timer can delay a start. The alert JobOverdue has the same value.
+/// How long a job may be past its due time without --overdue. It exceeds the 10 minutes by which
+/// the packaged systemd timer can delay a start. The alert JobOverdue has the same value.
 inline constexpr Duration kDefaultTolerance = Duration::seconds(15LL * 60);
 
 /// Whether `job` is more than `tolerance` past its due time. A job without a schedule is not.
@@ -17,12 +17,12 @@ Answer is_overdue(const Job& job, Duration tolerance);
 /// a schedule.
 bool is_behind(const Job& job);
 
-/// A job has the first state that applies.
+/// The state that is shown for a job: the first of these that applies.
 enum class JobState {
   unknown,  ///< no run is recorded, or the data for the other states is incomplete
   paused,
   missed,  ///< overdue, and no run has started for the due time
-  failed,  ///< the last run that has ended
+  failed,  ///< the last run that has ended was not a success
   running,
   late,  ///< past the due time, but not overdue
   ok,

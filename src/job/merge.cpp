@@ -68,7 +68,7 @@ void count_votes(Lock& lock) {
     lock.agreeing = votes;
     lock.holder = server.status;
   }
-  // Servers with the same holder may differ in the other fields; use the maximum.
+  // Takes the largest TTL, fencing token and queue length of the servers that have this holder.
   for (const Lock::Server& server : lock.servers) {
     if (!server.has_key() || server.status->holder != lock.holder->holder) continue;
     lock.holder->remaining = std::max(lock.holder->remaining, server.status->remaining);

@@ -18,27 +18,27 @@ namespace redlock::job {
 
 /// What one server stores about one job.
 struct JobCopy {
-  /// Without a slot suffix, unless the job's name has one.
+  /// The job's lock key. It has no slot suffix, unless the job's name has one.
   LockKey key;
-  /// The name for messages.
+  /// The server's name for messages.
   std::string server = {};
   /// The keys of possible slots, if a scan has found any.
   std::set<std::string> scanned_slots = {};
 
-  /// By Lock::slot. A slot that is missing here is free.
+  /// The lock and its slots, by Lock::slot. A slot that is missing here is free.
   std::map<std::uint32_t, store::LockStatus> locks = {};
-  /// From the pause key or, failing that, the lock key.
+  /// The job's pause, from the pause key or, failing that, the lock key.
   std::optional<store::Pause> pause = {};
-  /// Its ages refer to `history_read_at`.
+  /// The job's history. The ages of its runs are as of `history_read_at`.
   store::History history = {};
   TimePoint history_read_at = {};
-  /// In a listing, its `occurrences` are cleared to save memory.
+  /// The occurrence record. In a listing, its `occurrences` are cleared to save memory.
   store::OccurrenceRecord record = {};
   /// The starts of the record on which the due time depends; see recent_starts().
   core::Starts starts = {};
-  /// Occurrence IDs by HistoryEntry::id.
+  /// The occurrence ID of each run, by HistoryEntry::id.
   std::map<std::string, std::string> occurrence_ids = {};
-  /// See Job::is_slot.
+  /// Whether the job's name refers to one slot of another job.
   bool is_slot = false;
 
   /// Why `locks` and `pause` are unreliable.
@@ -53,21 +53,20 @@ struct JobCopy {
   bool has_history() const { return !lock_failure && !detail_failure && !history_denial; }
 };
 
-/// One for each server, in the order of the URLs.
+/// One job's copy from each server, in the order of the URLs.
 using JobCopies = std::vector<JobCopy>;
 
 /// The time of a merge, by the clocks of this host.
 struct Now {
   TimePoint boot;
-  /// Since the epoch.
+  /// The wall clock, in seconds since the epoch.
   std::int64_t seconds = 0;
 };
 
-/// `config` supplies --slots and the requested occurrence.
+/// Merges `copies` into one Job. `config` supplies --slots and the requested occurrence.
 Job merge(const config::Config& config, std::string name, const JobCopies& copies, const Now& now);
 
-/// The parts of merge() that have their own files. Each requires the results of those
-/// before it, and the locks, in `job`.
+/// The steps of merge(), in order. Each needs `job` to have its locks and the earlier results.
 RunHistory merge_runs(const Job& job, const JobCopies& copies, const Now& now);
 std::optional<OccurrenceStatus> merge_occurrence(const config::OccurrenceConfig& requested,
                                                  const Job& job, const JobCopies& copies);
@@ -83,7 +82,7 @@ std::string occurrence_of(const std::string& run, const JobCopies& copies);
 void add_record_problem(std::optional<Problem>& problem, const JobCopies& copies,
                         std::size_t index);
 
-/// 1 to N with --slots N, otherwise 0.
+/// The slot numbers that --slots N selects, 1 to N; without --slots, only 0.
 std::set<std::uint32_t> configured_slots(const config::Config& config);
 /// The key that a run with these servers uses for `slot` of the job `key`; `key` itself for 0.
 LockKey key_of_slot(const config::Config& config, const LockKey& key, std::uint32_t slot);

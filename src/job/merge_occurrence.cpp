@@ -19,8 +19,8 @@ bool is_running(const core::Start& start, const Job& job) {
 
 using Recency = std::pair<bool, std::int64_t>;
 
-/// Larger for a later start. The history gives the order of the latest runs, and only the earlier
-/// ones are compared by the clocks of their hosts.
+/// A sort key that is larger for a later start. The history orders the runs that it lists; only
+/// older ones are compared by the clocks of their hosts.
 Recency recency_of(const core::Start& start, const Job& job) {
   const Run* const run = job.history.find(start.run);
   if (run == nullptr) return {false, report::start_time(start)};
@@ -37,8 +37,8 @@ core::Starts counted_starts(const JobCopies& copies, const std::string& id) {
   return starts;
 }
 
-/// The occurrence of the holder, or else the most recent one; empty if nothing has started. Only
-/// the first of each record can be the most recent, because that order depends on no clock.
+/// The ID of the running occurrence, or else the most recent one; empty if nothing has started.
+/// Only the first of each record is a candidate, because a record's order depends on no clock.
 std::string current_id(const Job& job, const JobCopies& copies) {
   std::string latest;
   std::optional<Recency> latest_start;
@@ -89,7 +89,7 @@ std::optional<OccurrenceStatus> merge_occurrence(const config::OccurrenceConfig&
                                                  const Job& job, const JobCopies& copies) {
   OccurrenceStatus occurrence{.id = requested.exists() ? requested.id : current_id(job, copies),
                               .max_starts = requested.max_starts};
-  // Starts of equal rank keep the order of the record.
+  // Sorts the starts: successful, running, then the latest. Ties keep the order of the record.
   std::multimap<std::tuple<bool, bool, Recency>, core::Start, std::greater<>> ranked;
   for (const core::Start& start : counted_starts(copies, occurrence.id)) {
     const bool has_succeeded = start.state == core::Start::State::succeeded;

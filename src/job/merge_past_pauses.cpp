@@ -8,9 +8,9 @@
 namespace redlock::job {
 namespace {
 
-/// Returns the latest mark that a quorum may have reached: of three, the middle one. A pause that
-/// only a minority has stored has not prevented any run. `order` maps a mark to a pair whose first
-/// member is its time; marks from the future are ignored.
+/// Returns the latest mark that a quorum may have stored: with three servers, the middle one. A
+/// pause that only a minority has stored has not prevented any run. `order` maps a mark to a pair
+/// whose first member is its time; marks from the future are ignored.
 template <class Mark, class Order>
 std::optional<Mark> confirmed_mark(const Job& job, const JobCopies& copies,
                                    std::optional<Mark> store::Marks::* member, Order order) {
@@ -45,7 +45,7 @@ void merge_past_pauses(Job& job, const JobCopies& copies) {
                      [](const auto& mark) { return std::pair(mark.misses, mark.failures); });
   job.acknowledged = acknowledged.value_or(store::Acknowledgement());
 
-  // Within one second, the mark with the earlier end is the later one: --resume has written it.
+  // Of two logs written in one second, the one that ends earlier is newer: it is from --resume.
   const auto log_order = [](const store::PauseLog& mark) {
     return std::pair(mark.time, -mark.periods.back().end);
   };

@@ -27,16 +27,16 @@ constexpr std::int64_t kMaxAhead = 5;
 constexpr std::int64_t kMaxBehind = 60;
 constexpr std::int64_t kDay = 86'400;
 
-/// The servers whose history could be read.
+/// The copies of the servers whose history could be read.
 using Histories = std::vector<const JobCopy*>;
 
 /// The entries of one run on all servers.
 struct RunEntries {
-  /// One that has the result, if any has.
+  /// The entry of one server, preferably one that has the run's result.
   store::HistoryEntry entry;
   /// The time since the start, according to each server that lists the run.
   std::vector<Duration> start_ages;
-  /// How many of those servers have a full history.
+  /// How many of the servers that list the run have a history that may have been trimmed.
   std::size_t in_full_histories = 0;
 };
 
@@ -44,7 +44,7 @@ std::int64_t start_by_our_clock(const store::HistoryEntry& run, const Now& now) 
   return now.seconds - run.start_age().ms() / 1000;
 }
 
-/// `since` is in seconds since the epoch. The result is negative if that is in the future.
+/// The time elapsed since `since`, in seconds since the epoch; negative if that is in the future.
 Duration age_of(std::int64_t since, const Now& now) {
   constexpr std::int64_t kLimit = 1LL << 32;
   return Duration::seconds(std::clamp(now.seconds - since, -kLimit, kLimit));
@@ -54,7 +54,7 @@ void keep_latest(std::optional<Duration>& latest, Duration age) {
   latest = std::min(latest.value_or(age), age);
 }
 
-/// By HistoryEntry::id.
+/// Groups the history entries of all servers by run. The map's key is the run's HistoryEntry::id.
 std::map<std::string, RunEntries> collect_entries(const Histories& copies, const Now& now) {
   std::map<std::string, RunEntries> runs;
   for (const JobCopy* copy : copies) {
@@ -92,7 +92,7 @@ std::optional<Duration> agreed_start_age(const RunEntries& run, Duration by_host
   return agreed;
 }
 
-/// `run` has the age of its end or, if none is recorded, of its start.
+/// Appends `run` with its start time: that in its token if plausible, else derived from its age.
 void add_run(std::vector<Run>& runs, store::HistoryEntry run, const Now& now) {
   const std::int64_t estimated = start_by_our_clock(run, now);
   const std::int64_t ahead = run.origin.since - estimated;
@@ -113,15 +113,15 @@ void add_recorded_runs(RunHistory& history, const Job& job, const Histories& cop
       std::ranges::count_if(copies, [](const JobCopy* copy) { return copy->history.is_full; }));
   for (auto& [id, run] : collect_entries(copies, now)) {
     store::HistoryEntry& entry = run.entry;
-    // An attempt that got the lock on a minority of the servers never ran anything.
+    // Skips an attempt that got the lock on only a minority of the servers: it never ran COMMAND.
     if (!entry.took && run.start_ages.size() < min_servers) continue;
     if (!entry.took && entry.state != RunState::broken)
       entry.state = holds_a_lock(job, id) ? RunState::running : RunState::unknown;
     const Duration took = entry.took.value_or(Duration());
     const Duration by_host = age_of(entry.origin.since, now);
-    // Skips a run that is missing from a full history in every quorum. A quorum has recorded it, so
-    // it was trimmed, and is older than the listed runs even if a server has recorded it late. But
-    // if its host's clock confirms its time, those histories are out of date, and it is kept.
+    // Skips a run that so many full histories lack that a quorum must have trimmed it: it is older
+    // than the listed runs, even if one server has recorded it late. If its host's clock confirms
+    // its time, however, those histories are out of date, and it is kept.
     const std::size_t lacking = full - run.in_full_histories;
     if (lacking >= blocking_count(job.server_count()) && count_agreeing(run, by_host) == 0)
       continue;
@@ -180,15 +180,15 @@ void add_run_of_counter(std::vector<Run>& runs, const Histories& copies, std::si
   for (const JobCopy* copy : copies) {
     if (copy->history.fence > 0) ++recording;
     recorded = std::max(recorded, copy->history.fence);
-    // Gives up on a history that was lost and recreated, because it has no token to compare.
+    // Adds nothing if a history was lost and recreated, because it has no token to compare.
     if (!copy->history.runs.empty() && copy->history.fence == 0) return;
   }
-  // If a history is missing, a counter must also be more than kMaxAhead after the last start. A run
-  // raises all counters to the largest in its quorum. That may be the token of a contender that has
-  // failed, which only one server has recorded, possibly the missing one.
+  // If a server has no history, requires a counter more than kMaxAhead after the last start. A run
+  // raises all counters to the largest in its quorum, which may be the token of a failed contender
+  // that only the server without a history had recorded.
   if (recording < servers) {
     for (const Run& run : runs) {
-      // Run::started alone is not enough: it can come from a clock that is kMaxBehind slow.
+      // Takes the later of both start times, because Run::started may come from a slow clock.
       const std::int64_t started = std::max(run.started, start_by_our_clock(run, now));
       recorded = std::max(recorded, static_cast<std::uint64_t>(started) * 1000);
     }
@@ -209,8 +209,8 @@ void add_run_of_counter(std::vector<Run>& runs, const Histories& copies, std::si
                  now);
 }
 
-/// Sets the age of the last success. One server that lists it is enough, because its time has been
-/// checked. Once it is trimmed, the servers keep only its age, which a quorum must confirm.
+/// Sets the age of the last success. One server that lists that run is enough, since its time was
+/// checked. After the run is trimmed, the servers keep only its age, which a quorum must confirm.
 void set_last_success(RunHistory& history, const Histories& copies, std::size_t servers,
                       const Now& now) {
   std::optional<Duration> listed;
@@ -233,7 +233,7 @@ void set_last_success(RunHistory& history, const Histories& copies, std::size_t 
   const std::size_t quorum = core::quorum_of(servers);
   const Duration confirmed = ages[std::min(quorum, ages.size()) - 1];
   history.success_age = std::min(listed.value_or(confirmed), confirmed);
-  // Servers that have failed or have lost their data might have had the most recent age.
+  // Notes a more recent success as unconfirmed if failed or emptied servers might have had it.
   const Duration best_case = ages[min_confirming(servers, servers - ages.size()) - 1];
   if (best_case + kAgreement < confirmed) keep_latest(history.unconfirmed_success_age, best_case);
 }
@@ -248,7 +248,7 @@ void set_last_failure(RunHistory& history, const Histories& copies, const Now& n
   if (!failures.empty()) history.last_failure = std::ranges::max(failures, {}, &Run::started);
 }
 
-/// Trims `runs` to the size of a history by their end, so that a long run is not the first to go.
+/// Trims `runs` to the size of a history, dropping those that ended first, and never a running one.
 void limit_runs(std::vector<Run>& runs) {
   const auto rank = [](const Run& run) { return std::pair(!run.is_running(), run.age); };
   while (runs.size() > store::kMaxHistoryEntries) {
@@ -278,7 +278,7 @@ RunHistory merge_runs(const Job& job, const JobCopies& copies, const Now& now) {
   const std::size_t min_servers = min_confirming(copies.size(), copies.size() - readable.size());
   RunHistory history{.is_complete = readable.size() >= core::quorum_of(copies.size())};
   add_recorded_runs(history, job, readable, min_servers, now);
-  // If a holder is not listed, the higher fencing counter is its own and not that of another run.
+  // Infers a run from the fencing counter only if no unlisted holder explains its value.
   if (!add_unlisted_holders(history, job, min_servers, now))
     add_run_of_counter(history.runs, readable, min_servers, copies.size(), now);
   std::ranges::sort(history.runs, {}, &Run::start_age);

@@ -13,7 +13,7 @@ namespace {
 
 /// How many starts are searched for alternating schedules.
 constexpr std::size_t kComparedStarts = 10;
-/// This many other schedules in use cannot be the result of edits, so they alternate too.
+/// With this many other schedules in use at once, runs count as alternating: no edit explains it.
 constexpr std::size_t kManySchedules = 3;
 /// A record with this many starts may have lost older ones.
 constexpr std::ptrdiff_t kFullRecord = 60;
@@ -25,14 +25,14 @@ Event event_of(const core::Start& start, const Job& job) {
   if (const Run* const listed = job.history.find(start.run)) {
     event.run = *listed;
     event.is_listed = true;
-    // The history can lack a success that the record has, after a hash slot migration.
+    // Trusts a success in the record, which the history can lack after a hash slot migration.
     if (start.state == core::Start::State::succeeded) event.run->state = store::RunState::success;
   } else {
     event.run = Run{store::entry_of(start)};
     // The limit keeps a corrupt time from overflowing.
     const Time since = std::min(event.run->origin.since, kUnknownTime / 2);
     event.run->started = since - event.details.clock_offset.value_or(0);
-    // The run has died, because the history would list it if it held the lock.
+    // Treats an unfinished run as dead, because the history would list it if it held the lock.
     if (event.run->is_running()) event.run->state = store::RunState::unknown;
   }
   event.time = event.first_time = event.run->started;
@@ -106,7 +106,7 @@ Time find_first_run(Schedule& schedule, const Job& job, const JobCopies& copies,
   return first;
 }
 
-/// Sets `unlisted_run` and `last_success`.
+/// Sets `unlisted_run` and `last_success` from the starts in the occurrence record.
 void add_runs_of_record(Schedule& schedule, const Job& job, const JobCopies& copies,
                         const Events& events) {
   if (const auto success = std::ranges::find_if(events, &Event::is_success);
@@ -158,7 +158,7 @@ core::Starts recent_starts(const store::OccurrenceRecord& record) {
       starts.push_back(start);
     }
   }
-  // Starts by version 1.0.0 store no schedule, but are still needed if a mark has it.
+  // Returns the starts only if they or a mark have a schedule; those of version 1.0.0 have none.
   const bool has_mark = record.marks.schedule || record.marks.paused;
   return has_schedule || has_mark ? starts : core::Starts();
 }

@@ -15,7 +15,7 @@ std::int64_t latest_scheduled_time(const Run& run) {
   return std::max(run.started, is_plausible ? run.origin.since : 0) + schedule::kLookAheadSeconds;
 }
 
-/// nullopt unless the schedule of `job` is certain, and this host can compute it.
+/// The timetable of `job`; nullopt if its schedule is uncertain or this host cannot compute it.
 std::optional<schedule::Timetable> timetable_of(const Job& job) {
   if (!job.schedule || !job.history.is_complete || job.is_schedule_unknown) return std::nullopt;
   const auto times = schedule::Timetable::parse(job.schedule->expression, job.schedule->zone,
@@ -37,7 +37,7 @@ std::optional<MissedTimes> times_between(const schedule::Timetable& times, std::
   return gap.count > 0 ? std::optional(gap) : std::nullopt;
 }
 
-/// The time after which the gap that follows `run` begins.
+/// The time after which scheduled times count as missed if no run follows `run`.
 std::int64_t gap_start(const Job& job, const Run& run) {
   const std::int64_t done = run.is_success() ? job.now - run.age.ms() / 1000 : 0;
   return std::max(

@@ -10,24 +10,23 @@
 
 namespace redlock::job {
 
-/// Counting stops here, to bound the time for a frequent job that has stopped long ago.
+/// The limit of MissedTimes::count, which bounds the work for a frequent job that stopped long ago.
 inline constexpr std::int64_t kMaxMissedCount = 100'000;
 
-/// Consecutive scheduled times, in seconds since the epoch.
+/// A series of consecutive scheduled times without a run, in seconds since the epoch.
 struct MissedTimes {
   std::int64_t first = 0;
   std::int64_t last = 0;
   std::int64_t count = 0;
   /// The scheduled time after `last`.
   std::int64_t next = 0;
-  /// A pause has skipped them.
+  /// Whether these times were skipped because of a pause.
   bool is_paused = false;
 };
 
-/// The gaps between and after the listed runs, the latest first. Omits the times during a
-/// successful run, those before the last change of the schedule and, unless paused, those within
-/// `tolerance` of the present. Empty if the history is incomplete or this host cannot compute the
-/// schedule.
+/// The scheduled times without a run, between and after the listed runs, the latest first. Omits
+/// times during a successful run, before the last schedule change and, unless paused, within
+/// `tolerance` of now. Empty if the history is incomplete or the schedule cannot be computed here.
 std::vector<MissedTimes> missed_times(const Job& job, Duration tolerance);
 
 /// The times that the last pause has skipped, unless a run has started since, or a later time has

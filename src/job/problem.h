@@ -15,7 +15,7 @@ namespace redlock::job {
 struct Problem {
   /// The position in ServerConfig::urls. A cluster can have a problem on each of its nodes.
   std::size_t server_index = 0;
-  /// The name for messages.
+  /// The name of the server or node, for messages.
   std::string server;
   redis::Failure failure;
 
@@ -41,8 +41,8 @@ void add_new_problems(Problems& known, const Problems& problems);
 
 /// How many of the `servers` it takes to prevent a quorum: 2 of 3, or 3 of 5.
 std::size_t blocking_count(std::size_t servers);
-/// A quorum of the `servers` minus those that are `unread`, and at least 1. Whatever a quorum has
-/// stored is on at least this many of the servers that could be read.
+/// On how many readable servers a value must be if a quorum has stored it: the quorum of `servers`
+/// minus the `unread` ones, and at least 1.
 std::size_t min_confirming(std::size_t servers, std::size_t unread);
 /// Whether a quorum of the `servers` has no problem.
 bool has_quorum(const Problems& problems, std::size_t servers);
@@ -52,7 +52,7 @@ bool has_quorum(const Problems& problems, std::size_t servers);
 /// `blocking` is normally the blocking_count().
 int exit_status(const Problems& problems, std::size_t blocking);
 /// For an action that needs all `servers`: logs `problems` as errors, and returns 0 if there are
-/// none. Otherwise returns the exit_status(), for which a minority suffices if all have one cause.
+/// none, or else the exit_status(). That is 77 or 78 even for a minority, if all have that cause.
 int require_all_servers(const Problems& problems, std::size_t servers, Log& log);
 
 /// Logs `problems`, as warnings if the action has `succeeded` in spite of them and otherwise as

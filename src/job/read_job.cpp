@@ -14,7 +14,7 @@
 namespace redlock::job {
 namespace {
 
-/// Keeps the first failure. `content` is what `key` should hold.
+/// Sets `failure`, unless it is set, from the `reply` for `key`, which should hold a `content`.
 void set_read_failure(std::optional<redis::Failure>& failure, const std::string& key,
                       const char* content, const redis::Reply& reply) {
   if (failure) return;
@@ -30,7 +30,7 @@ bool has_slot_runs(const store::History& history) {
                              [](const store::HistoryEntry& run) { return run.slot > 0; });
 }
 
-/// `run` is a run ID, a token or a HistoryEntry::id.
+/// Whether `history` lists `run`, which is a run ID, a token or a HistoryEntry::id.
 bool has_run(const store::History& history, const std::string& run) {
   const std::string id = run.substr(0, store::kIdDigits);
   return std::ranges::count(history.runs, id, &store::HistoryEntry::id) > 0;
@@ -55,8 +55,8 @@ bool is_consistent(const JobCopy& copy) {
       copy.locks, [&copy](const auto& lock) { return lock.second.fence <= copy.history.fence; });
 }
 
-/// Fills `occurrence_ids`. Without `keeps_all`, to save the memory of a listing, it has only the
-/// latest run and those that are in the history or hold a lock.
+/// Fills `copy.occurrence_ids` from `record`. Without `keeps_all`, it saves memory by keeping only
+/// the latest run and those that are in the history or hold a lock.
 void index_occurrences(JobCopy& copy, const store::OccurrenceRecord& record, bool keeps_all) {
   for (const store::StoredOccurrence& occurrence : record.occurrences) {
     for (const core::Start& start : occurrence.starts) {
@@ -111,7 +111,7 @@ class JobReader : public client::Pipeline {
       read_lock(copy, copy.key, 0, [this, &copy] {
         store::LockStatus& lock = copy.locks[0];
         if (store::parse_holder(lock.holder)) return read_occurrences(copy, false);
-        // Without a prefix this may be any key. With neither a token nor an expiry, it is no lock.
+        // Without a prefix this may be any key, so one without a token and an expiry is no lock.
         if (config_.lock.prefix.empty() && lock.remaining.is_infinite()) lock.exists = false;
       });
     } else {
@@ -131,7 +131,7 @@ class JobReader : public client::Pipeline {
         store::History history = own;
         history.is_full = all.is_full;
         copy.is_slot = has_slot_runs(all);
-        // The history of NAME has the slot's last fencing token, even if --forget has emptied it.
+        // Takes the slot's last fencing token from the history of NAME, even after a --forget.
         if (copy.is_slot || all.runs.empty()) history.fence = std::max(own.fence, all.fence);
         // `success_age` is not copied, because it may be that of another slot.
         for (const store::HistoryEntry& run : all.runs) {
@@ -142,13 +142,13 @@ class JobReader : public client::Pipeline {
     });
   }
 
-  /// `on_history` receives what could be read.
+  /// Reads and merges both history keys of `key`, and passes what could be read to `on_history`.
   void read_history(JobCopy& copy, const LockKey& key, const OnHistory& on_history) {
     const auto merged = std::make_shared<store::History>();
     for (const store::HistoryKey which : {store::HistoryKey::standard, store::HistoryKey::tagged}) {
       send(store::history_command(key, which), [=, this, &copy](const redis::Reply& reply) {
         const bool denied = redis::is_key_denied(reply.text);
-        // A denial counts only for the main key. Runs cannot have written the others either.
+        // Ignores a denial, except of the job's standard key: runs cannot write a denied key.
         const bool is_primary = which == store::HistoryKey::standard && key == copy.key;
         if (const std::optional<store::History> history = store::parse_history(reply)) {
           merged->merge(*history);
@@ -167,7 +167,7 @@ class JobReader : public client::Pipeline {
     const std::string key = store::occurrence_key(copy.key);
     send(store::record_command(key), [this, &copy, key, is_recheck](const redis::Reply& reply) {
       store::OccurrenceRecord record = store::parse_record(reply, key, config_.lock.occurrence.id);
-      // An invalid or denied record is reported as such, and does not affect the rest.
+      // Only other errors fail the copy; an invalid or denied record is reported separately.
       if (record.error && !record.is_invalid && !redis::is_key_denied(reply.text))
         set_read_failure(copy.detail_failure, key, "occurrence record", reply);
       index_occurrences(copy, record, !is_listing_);
@@ -190,7 +190,7 @@ class JobReader : public client::Pipeline {
     const std::string& id = config_.lock.occurrence.id;
     const std::string key = store::archive_key(copy.key, id);
     send(store::record_command(key), [&copy, &id, key](const redis::Reply& reply) {
-      // Runs of this user do not use the archive either.
+      // Ignores a denied archive, because runs with this ACL do not use it either.
       if (copy.record.error || redis::is_key_denied(reply.text)) return;
       const store::OccurrenceRecord archive = store::parse_record(reply, key, id);
       copy.record.error = archive.error;
@@ -202,7 +202,7 @@ class JobReader : public client::Pipeline {
       std::vector<store::StoredOccurrence>& known = copy.record.occurrences;
       const auto recent = std::ranges::find(known, id, &store::StoredOccurrence::id);
       if (recent == known.end()) return known.push_back(*archived);
-      // Omits the running starts. They may be newer than the lock that was read, and look dead.
+      // Merges only ended starts. A running one may be newer than the lock we read, and look dead.
       core::Starts ended = archived->starts;
       std::erase_if(ended,
                     [](const auto& start) { return start.state == core::Start::State::running; });
@@ -229,9 +229,9 @@ class JobReader : public client::Pipeline {
     for (const store::HistoryEntry& run : copy.history.runs) {
       if (!run.took && !copy.is_slot) slots.insert(run.slot);
     }
-    // Searches for more slots: the history may have dropped a long run, and older versions write
-    // none. After an error it does not, because the result is unknown anyway, and a server that
-    // wants a password would hide that cause by closing the connection on this large request.
+    // Searches for more slots, because the history may have dropped a long run, and older versions
+    // write none. Skips that after an error: the result is unknown anyway, and a server that wants
+    // a password would hide that cause by closing the connection on this large request.
     if (!is_listing_ && !copy.lock_failure) find_slots(copy);
     for (const std::uint32_t slot : slots)
       read_lock(copy, key_of_slot(config_, copy.key, slot), slot);
@@ -239,7 +239,7 @@ class JobReader : public client::Pipeline {
     for (const std::string& key : copy.scanned_slots) read_possible_slot(copy, LockKey(key));
   }
 
-  /// Calls `then` unless the lock could not be read.
+  /// Reads `key` into `copy.locks[slot]`, and calls `then` if that has succeeded.
   void read_lock(JobCopy& copy, const LockKey& key, std::uint32_t slot,
                  const std::function<void()>& then = {}) {
     copy.locks.try_emplace(slot);
@@ -249,7 +249,7 @@ class JobReader : public client::Pipeline {
       if (!status) return set_read_failure(copy.lock_failure, key.get(), "lock", reply);
       if (!status->has_valid_counter)
         set_read_failure(copy.detail_failure, store::fence_key(key), "counter", reply);
-      // Permissions for the wait queue are optional.
+      // Reports an unreadable wait queue, unless the ACL denies it: that permission is optional.
       const redis::Reply error{.kind = redis::Reply::Kind::error, .text = status->queue_error};
       if (queue && !status->waiting &&
           redis::classify_unexpected(error).kind != redis::Failure::Kind::refused)
@@ -272,7 +272,7 @@ class JobReader : public client::Pipeline {
         read_possible_slot(copy, key_of_slot(config_, copy.key, slot));
       }
       if (reply.kind == redis::Reply::Kind::array) return;
-      // A rejected script is no failure: runs with slots are rejected too, unless some are listed.
+      // A rejected script means no slots unless the history has some: runs would be rejected too.
       const bool rejected = redis::is_key_denied(reply.text) || redis::is_cross_slot(reply.text) ||
                             redis::is_script_rejected(reply.text);
       if (redis::needs_fewer_keys(reply) || (rejected && has_slot_runs(copy.history)))

@@ -19,7 +19,7 @@ namespace redlock::job {
 /// The parts of a job that an action needs in addition to its locks and its pause.
 struct ReadPlan {
   enum class History {
-    none,      ///< only the job's own lock is then read, and its record only if that has a holder
+    none,      ///< read only the job's own lock, and its record only if the lock has a holder
     optional,  ///< an ACL that denies the history is not a failure
     required,
   };

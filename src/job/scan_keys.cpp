@@ -17,8 +17,8 @@ namespace redlock::job {
 namespace {
 
 constexpr std::size_t kMaxScans = 200'000;
-/// Keys are collected so that their commands share a round trip. A long pipeline does not block the
-/// server, which serves its other clients after each read of about 16 KiB.
+/// How many keys are collected before on_key() is called, so that their commands share a round
+/// trip. A long pipeline does not block the server, which serves others after each 16 KiB.
 constexpr std::size_t kMinKeysPerBatch = 8000;
 constexpr std::int64_t kHashSlots = 16'384;
 
@@ -38,10 +38,10 @@ void ScanCount::on_scan(Duration elapsed) {
   on_reply(elapsed);
   costs_.push_back(std::max((elapsed - round_trip_) / count_, Duration::nanoseconds(1)));
   if (costs_.size() > kSamples) costs_.pop_front();
-  // A call may block the server for four round trips; longer calls would save little time.
+  // Lets a SCAN block the server for about four round trips; longer calls would save little time.
   const Duration budget =
       std::clamp(round_trip_ * 4, Duration::milliseconds(2), Duration::milliseconds(8));
-  // Network jitter and other clients only add time, so the minimum is the best estimate.
+  // Uses the lowest measured cost per key, because jitter and other clients only add time.
   const std::int64_t affordable = budget.ns() / std::ranges::min(costs_).ns();
   count_ = std::clamp(affordable, kMin, std::min(count_ * 3 / 2, kMax));
 }
@@ -88,7 +88,7 @@ void KeyScan::detect_cluster() {
     count_.on_reply(elapsed());
     if (redis::ServerInfo(info).number("cluster_enabled") == 1) return check_only_master();
     if (info.kind != redis::Reply::Kind::error) return;
-    // HELLO also reports the mode, and requires no permission. Only proxies have neither command.
+    // If INFO fails, asks HELLO for the mode, which needs no permission. Only proxies lack both.
     send({"HELLO", "2"}, [this, info](const redis::Reply& hello) {
       if (std::ranges::count(hello.elements, "cluster", &redis::Reply::text) > 0)
         check_only_master();
@@ -109,7 +109,7 @@ void KeyScan::check_only_master() {
 }
 
 void KeyScan::check_hash_slots(const redis::Reply& reply) {
-  // A standalone server has all keys.
+  // Accepts a server without cluster mode, which has all keys.
   if (reply.text.find("cluster support disabled") != std::string::npos) return;
   if (reply.kind != redis::Reply::Kind::array)
     return set_error(reply, "CLUSTER SLOTS", "+scan +cluster|slots");
@@ -132,7 +132,7 @@ void KeyScan::check_hash_slots(const redis::Reply& reply) {
 void KeyScan::check_migrations() {
   send({"CLUSTER", "NODES"}, [this](const redis::Reply& reply) {
     nodes_after_ = reply;
-    // A denial is only a warning, because the ACL that earlier versions documented omits this.
+    // Only warns about a denial, because the ACL documented by earlier versions lacks this.
     if (redis::is_denied_by_acl(reply.text)) {
       warning = redis::failed(
           "CLUSTER NODES is denied, so keys that are migrating to a new, empty "
@@ -198,7 +198,7 @@ void KeyScan::on_scan_reply(const redis::Reply& reply) {
 void KeyScan::add_rescan_nodes(const std::vector<redis::Endpoint>& scanned,
                                std::vector<redis::Endpoint>& nodes) const {
   auto targets = redis::parse_migration_targets(nodes_after_, slots_after_, endpoint);
-  // Without CLUSTER NODES, any master may be the target of a migration.
+  // Rescans all other masters if CLUSTER NODES has failed or the slots have moved during the scan.
   const bool rescan_all =
       nodes_after_.kind != redis::Reply::Kind::text || !same_reply(slots_before_, slots_after_);
   for (const redis::Endpoint& master : redis::parse_masters(slots_after_, endpoint)) {

@@ -26,7 +26,7 @@ class ScanCount {
 
  private:
   static constexpr std::int64_t kMin = 1000;
-  /// A reply may have 20,000 elements (redis/connection.cpp), and SCAN can exceed COUNT.
+  /// The largest COUNT. SCAN can exceed it, and connection.cpp limits a reply to 20,000 elements.
   static constexpr std::int64_t kMax = 10'000;
 
   std::int64_t count_ = kMin;
@@ -64,7 +64,7 @@ class KeyScan : public client::Pipeline {
 
   /// Why keys may be missing although the connection has not failed.
   std::optional<redis::Failure> error;
-  /// A limitation that does not affect the exit status.
+  /// A limitation of the scan that is logged, but does not affect the exit status.
   std::optional<redis::Failure> warning;
 
  protected:
@@ -72,8 +72,8 @@ class KeyScan : public client::Pipeline {
   /// caller must scan its other masters too.
   KeyScan(std::string pattern, const char* option, const redis::Url& url, Progress& progress);
 
-  /// May be called repeatedly for a key, and may send commands. Not called for the scratch keys of
-  /// --check, which belong to no job.
+  /// Receives each matching key, possibly more than once, and may send commands. It is not called
+  /// for the scratch keys of --check, which belong to no job.
   virtual void on_key(const std::string& key) = 0;
   /// Makes the scan end with an error if it needs more than this many SCAN calls.
   void limit_scans(std::size_t calls) { max_scans_ = calls; }

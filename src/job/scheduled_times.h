@@ -11,28 +11,28 @@
 
 namespace redlock::job {
 
-/// In seconds since the epoch.
+/// A point in time, in seconds since the epoch.
 using Time = std::int64_t;
 inline constexpr Time kUnknownTime = std::numeric_limits<Time>::max();
 
 /// A start, or the mark of a run with --schedule that did not get the lock.
 struct Event {
-  /// When it happened: by the history, or else by the host's clock minus any known offset.
+  /// When the run started: by the history, or else by its host's clock minus any known offset.
   Time time = 0;
-  /// Earlier than `time` for a mark that several runs with the same schedule have written.
+  /// When the first run with this schedule wrote the mark; for a start, the same as `time`.
   Time first_time = 0;
   store::StartDetails details = {};
-  /// Not set for a mark. The state and the duration are those of the history, if it lists the run.
+  /// The run of a start, with the history's state and duration if `is_listed`; nullopt for a mark.
   std::optional<Run> run = {};
   bool is_listed = false;
-  /// False for a mark and for a cancelled start.
+  /// Whether this is a start that counts as an attempt: false for a mark or a cancelled start.
   bool counts = false;
 
   bool has_schedule() const { return !details.schedule.empty(); }
   bool is_success() const { return run && run->is_success(); }
   Time end() const { return time + (run && run->took ? run->took->ms() / 1000 : 0); }
 };
-/// The latest first.
+/// The starts and marks of a job, the latest first.
 using Events = std::vector<Event>;
 
 inline schedule::DstRule dst_rule_of(const store::StartDetails& details) {
@@ -50,7 +50,7 @@ class ScheduledTimes {
         timetable_(
             schedule::Timetable::parse(current.schedule, current.zone, dst_rule_of(current))) {}
 
-  /// kUnknownTime if it is neither computable nor stored.
+  /// The first scheduled time after `time`; kUnknownTime if it is neither computable nor stored.
   Time first_after(Time time) {
     if (timetable_) return timetable_.value().first_after(time);
     for (const Event& event : events_) {
@@ -76,7 +76,7 @@ class ScheduledTimes {
            timetable_.value().first_after(other.due) == other.next_due;
   }
 
-  /// Why a time was unknown; empty if none was.
+  /// Why first_after() has returned kUnknownTime; empty if it never has.
   const std::string& problem() const { return problem_; }
 
  private:
@@ -95,7 +95,7 @@ class ScheduledTimes {
   const Events& events_;
   const Result<schedule::Timetable> timetable_;
   std::string problem_;
-  /// The results of comparing other texts with that of `current_`.
+  /// Caches the results of comparing other schedule expressions with that of `current_`.
   std::map<std::string, schedule::Comparison> comparisons_;
 };
 
