@@ -9,10 +9,10 @@
 
 namespace redlock::inspect {
 
-/// --status: 0 if the lock or one of its slots is free; 75 if it is held or paused.
+/// --status: prints the lock. Returns 0 if it or one of its slots is free; 75 if held or paused.
 int show_status(const config::Config& config, client::BatchClient& client, Log& log);
 
-/// --list: the locks that are held or paused. 0 if the list is complete, even if empty.
+/// --list: prints the held or paused locks. Returns 0 if the list is complete, even if empty.
 int list_locks(const config::Config& config, client::BatchClient& client, Log& log);
 
 /// --history: the runs of one job, or the last run of each job that matches the glob. With

@@ -12,22 +12,22 @@
 
 namespace redlock::inspect {
 
-/// The topic of the alert that a check has no earlier state. It is printed only once.
+/// The topic of the one-time alert that --remind has found no stored state for this check.
 inline constexpr const char* kFirstCheck = "first check";
 
 struct Alert {
-  /// Printable, and without a newline.
+  /// The line to print; printable, and without a newline.
   std::string text;
   /// Identifies the problem among those of the job, whatever `text` says. Empty for a job that
   /// passes.
   std::string topic;
-  /// nullopt for a problem of the whole check.
+  /// The job that the alert is about; nullopt for a problem of the whole check.
   std::optional<LockKey> job = {};
   /// When the problem began, in seconds since the epoch. An earlier report does not suppress it.
   std::int64_t since = 0;
-  /// It is the result for a job, and goes to stdout. Other alerts are logged as errors.
+  /// Whether this is a job's result, which goes to stdout. Other alerts are logged as errors.
   bool is_result = false;
-  /// Another check has printed it recently, so -q omits it.
+  /// Whether another check has printed this alert recently, so that -q omits it.
   bool is_repeat = false;
 };
 

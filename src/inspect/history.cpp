@@ -42,7 +42,7 @@ Row cells_of(const store::Notice& notice) {
           report::printable_occurrence(notice.subject), "skipped: " + skip_reason_text(notice)};
 }
 
-/// The last run, the pause and the overdue time.
+/// The table row of a job in a listing: its name and last run, and any pause or overdue time.
 Row cells_of(const job::Job& job) {
   const job::RunHistory& history = job.history;
   Row row{"-", "-", "-", "", history.is_complete ? "no runs recorded" : "unknown"};
@@ -58,7 +58,7 @@ Row cells_of(const job::Job& job) {
   return row;
 }
 
-/// A table of the runs, followed by what it does not show.
+/// The table of a job's runs, then lines for an older success or failure, the schedule and a pause.
 std::string runs_text(const job::Job& job) {
   const job::RunHistory& history = job.history;
   SparseTable table({"STARTED", "HOST", "TOOK", "OCCURRENCE", "RESULT"});
@@ -88,7 +88,7 @@ class HistoryOutput {
     if (!config.inspect.metrics_file.empty()) metrics_.emplace(config);
   }
 
-  /// Returns false if the result depends on servers that have failed.
+  /// Outputs `job`. Returns false if the result depends on servers that have failed.
   bool add(const job::Job& job, bool may_miss_jobs) {
     const bool exists = job.last_run() != nullptr || job.schedule || job.pause;
     if (metrics_ && exists) metrics_->add(job);
@@ -96,7 +96,7 @@ class HistoryOutput {
     const bool is_listed = check_ ? check_->applies_to(job) : exists || !job.history.is_complete;
     if (is_listed || !is_listing()) show(job, may_miss_jobs);
     if (metrics_ && !check_schedule_for_export(job)) return false;
-    // An unknown pause is ignored for a check: --within does not use it, and --overdue reports it.
+    // Accepts an unknown pause in a check: --within does not use it, and --overdue reports it.
     return job.history.is_complete && ((check_ && !metrics_) || !job.is_pause_unknown);
   }
 
@@ -144,8 +144,8 @@ class HistoryOutput {
     print_json(object);
   }
 
-  /// Returns false if the record is unreadable, which makes the export incomplete. Otherwise the
-  /// job would have no due time, and silently drop out of the alert.
+  /// Returns false, which makes the export incomplete, if the job's record is unreadable. The job
+  /// would otherwise be exported without a due time, and silently drop out of the alert.
   bool check_schedule_for_export(const job::Job& job) {
     if (job.is_schedule_unknown && record_problems_.empty()) record_problems_ = job.record_problems;
     if (job.schedule && job.schedule->due != job.schedule->latest_due && !check_)
@@ -192,7 +192,7 @@ int show_history(const config::Config& config, client::BatchClient& client, Log&
     return output.finish(job.problems, is_decided, filter);
   }
   const auto add = [&output](job::Job& job, bool may_miss_jobs) {
-    // The runs of a slot are listed with its job.
+    // Drops the runs of NAME#N if it is a slot, because they are listed under NAME.
     if (job.is_slot) job.history = {.is_complete = job.history.is_complete};
     return output.add(job, may_miss_jobs);
   };

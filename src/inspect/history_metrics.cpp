@@ -20,7 +20,7 @@ constexpr std::string_view kServerMetric = "redlock_history_server_up";
 
 struct Gauge {
   std::string_view name;
-  /// Do not reword this: node_exporter drops a metric whose text differs between files.
+  /// The HELP text. Never reword it: node_exporter drops a metric whose text differs between files.
   std::string_view help;
 };
 
@@ -35,7 +35,7 @@ constexpr Gauge kGauges[] = {
 /// The label `glob="..."` of the series in `line`; empty if it has none.
 std::string_view glob_label_of(std::string_view line) {
   take_field(line, "{");
-  // A value can contain any text, so the labels have to be read in order.
+  // Reads the labels one by one, because a value may itself contain "glob=".
   while (line.find('"') != std::string_view::npos) {
     std::size_t end = line.find('"') + 1;
     while (end < line.size() && line[end] != '"') end += line[end] == '\\' ? 2U : 1U;
@@ -113,7 +113,7 @@ std::string HistoryMetrics::text(std::string_view before, std::int64_t now,
       if (is_kept || glob_label_of(line) != glob_label_) series[gauge->name].append(line) += '\n';
     }
   }
-  // The format requires all series of a metric to be adjacent.
+  // Writes the series grouped by metric, as the file format requires.
   for (const auto& [name, help] : kGauges) {
     if (series.contains(name))
       text += fmt::format("# HELP {0} {1}\n# TYPE {0} gauge\n{2}", name, help, series[name]);

@@ -23,10 +23,10 @@ class HistoryMetrics {
   /// Adds each server as up or down, by the `problems` of the listing. Required before text().
   void add_servers(const redis::ServerConfig& servers, const job::Problems& problems);
 
-  /// Returns the content `before` of the file with the added series in place of the previous ones.
-  /// The lines of other globs, of runs and of other programs are preserved. `now` is in seconds
-  /// since the epoch. An incomplete listing updates only the servers. If this glob has no export
-  /// time, it then gets the time 0, so that an export that has never worked raises an alert too.
+  /// Returns the file content `before` with our series in place of their previous values. The lines
+  /// of other globs, of runs and of other programs are kept. `now` is in seconds since the epoch.
+  /// An incomplete listing updates only the server series; if there is no export time for this glob
+  /// yet, it writes 0, so that an export that has never worked raises an alert too.
   std::string text(std::string_view before, std::int64_t now, bool is_complete) const;
 
  private:
@@ -35,7 +35,7 @@ class HistoryMetrics {
 
   void add_series(std::string_view metric, std::string labels, std::int64_t value);
 
-  /// Empty if all jobs are exported.
+  /// The label `glob="..."` that is added to each series; empty if all jobs are exported.
   std::string glob_label_;
   Series series_;
 };

@@ -17,11 +17,11 @@ enum OverviewColumn : std::size_t { kName, kState, kLastRun, kTook, kNext, kHost
 using Widths = std::array<std::size_t, kColumnCount>;
 
 constexpr std::size_t kGap = 2;
-/// Long names do not make these columns narrower than this.
+/// The HOST and NAME columns are not narrowed below these widths to make the table fit.
 constexpr std::size_t kMinHostWidth = 12;
 constexpr std::size_t kMinNameWidth = 4;
 
-/// In the largest unit that leaves at least 2, truncated: `90s`, `41m`, `18h`, `25d`.
+/// Truncates `duration` to the largest unit that leaves at least 2: `90s`, `41m`, `18h`, `25d`.
 std::string rough_duration(Duration duration) {
   const std::int64_t seconds = std::max<std::int64_t>(duration.ms() / 1000, 0);
   for (const auto& [length, unit] : {std::pair(86'400LL, 'd'), {3600, 'h'}, {60, 'm'}}) {
@@ -37,7 +37,7 @@ std::optional<report::Severity> severity_of(job::JobState state) {
   return report::Severity::warning;
 }
 
-/// Drops the domain and then the start of `host`, because generated names differ at the end.
+/// Cuts the domain and then the start of `host` to fit `width`; generated names differ at the end.
 std::string shortened_host(std::string host, std::size_t width) {
   if (report::display_width(host) > width) host = host.substr(0, host.find('.', 1));
   if (report::display_width(host) <= width) return host;

@@ -20,7 +20,7 @@ class Overview {
  private:
   struct Row {
     job::JobState state;
-    /// Printable, in the order of the columns.
+    /// The printable text of each column.
     std::vector<std::string> cells;
   };
 

@@ -93,7 +93,7 @@ JsonObject status_json(const job::Job& job) {
   const std::vector<const job::Lock*> slots = shown_slots(job);
   JsonObject object = JsonObject().text("name", job.name);
   if (!job.has_slots_option()) {
-    // Without --slots, readers expect the members of one lock. They describe the first holder.
+    // Without --slots, put the first taken lock or slot at the top level, where readers expect it.
     job::Lock summary = slots.empty() || job.lock().is_taken() ? job.lock() : *slots.front();
     summary.name = job.name;
     summary.key = job.key;

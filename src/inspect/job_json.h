@@ -11,7 +11,7 @@ namespace redlock::inspect {
 JsonObject job_json(const std::string& name, const LockKey& key);
 /// The name, the key, the state and any holder of `lock`, which belongs to `job`.
 JsonObject lock_json(const job::Job& job, const job::Lock& lock);
-/// The data of status_text().
+/// The JSON counterpart of status_text(): the lock or its slots on each server, and the pause.
 JsonObject status_json(const job::Job& job);
 std::string run_json(const job::Run& run);
 

@@ -68,12 +68,12 @@ std::string slots_text(const job::Job& job, const std::vector<const job::Lock*>&
          report::format_table(rows, 2);
 }
 
-/// Describes the first of the starts, which must exist.
+/// Describes the first of `occurrence.starts`, which must not be empty, with its attempt number.
 std::string attempt_text(const job::OccurrenceStatus& occurrence) {
   const std::size_t count = occurrence.starts.size();
   std::string text = fmt::format("attempt {}", count);
   if (count <= occurrence.max_starts) text += fmt::format(" of {}", occurrence.max_starts);
-  // Older starts have been dropped from the record.
+  // The number is only a lower bound if the record has dropped older starts.
   if (count > core::kMaxStarts) text += " or later";
   text += " started " + report::origin_text(occurrence.starts.front());
   if (occurrence.state == job::OccurrenceStatus::State::running) return text;

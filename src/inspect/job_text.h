@@ -19,19 +19,19 @@ std::optional<store::Holder> holder_of(const job::Job& job, const store::LockSta
 /// Which servers have the pause and which do not, and how to repair that.
 std::string partial_pause_text(const job::PauseSpread& spread);
 
-/// "ok", "exit status 3", "running".
+/// Describes how `run` has ended, such as "ok" or "exit status 3", or returns "running".
 std::string result_text(const job::Run& run);
 /// The time, host and result of the last finished run; empty if there is none.
 std::string last_run_text(const job::Job& job);
-/// The same for the last failure.
+/// The time, host and result of the last failed run; empty if there is none.
 std::string last_failure_text(const job::Job& job);
-/// `running on web1 for 3m05s`; empty if the job is not running.
+/// Returns `running on web1 for 3m05s`, or an empty string if the job is not running.
 std::string running_text(const job::Job& job);
 
 /// Why the occurrence of `notice` was skipped.
 std::string skip_reason_text(const store::Notice& notice);
 
-/// `occurrence 'v2': done; attempt 1 started on web-07 at ... and succeeded`.
+/// Returns a text like `occurrence 'v2': done; attempt 1 started on web-07 at ... and succeeded`.
 std::string occurrence_text(const job::OccurrenceStatus& occurrence);
 /// Logs a warning if an occurrence record is unreadable, unless the ACL is the cause.
 void warn_about_record(const job::Job& job, Log& log);

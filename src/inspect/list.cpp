@@ -18,7 +18,7 @@ std::string ends_in_cell(Duration remaining) {
   return remaining.is_infinite() ? "never" : format_duration(remaining);
 }
 
-/// A holder and a pause have one row each.
+/// Adds one row for the job's holder and one for its pause, as far as it has them.
 void add_lock_rows(SparseTable& table, const job::Job& job) {
   const auto servers = [&job](std::size_t count) {
     return job.server_count() > 1 ? fmt::format("{} of {}", count, job.server_count()) : "";
@@ -47,7 +47,7 @@ void add_lock_rows(SparseTable& table, const job::Job& job) {
 JsonObject list_json(const job::Job& job) {
   JsonObject object = lock_json(job, job.lock());
   if (!job.lock().holder) {
-    // A job that is only paused gets the members of a holder too, so that all elements have them.
+    // Adds null holder members for a job that is only paused, so that all elements have them.
     for (const char* member : {"holder", "ends_in_ms", "token", "fencing_token", "waiting"})
       object.json(member, "null");
   }

@@ -128,12 +128,12 @@ void MonitoringCheck::add_reminders(const job::Job& job) {
                      report::local_time(pause->origin.since), report::pause_text(*pause)),
          "pause", job.key, pause->origin.since});
   }
-  // The other schedule is no longer in use once it has missed a time.
+  // Alerts about a second schedule only while it is in use, that is, until it misses a time.
   if (job.schedule && job.schedule->alternative && job.schedule->alternative->next_due > job.now)
     alerts_.push_back({label + alternation_text(job), "schedules", job.key});
 }
 
-/// Adds the alerts about a complete result as a whole.
+/// Adds the alerts that concern no single job: failed servers, a first check, or no jobs at all.
 void MonitoringCheck::add_summary(const job::Problems& problems, Log& log) {
   for (const job::Problem& problem : problems) {
     if (!config_.inspect.remind) {

@@ -17,10 +17,10 @@ class MonitoringCheck {
   /// `config` must outlive this object.
   explicit MonitoringCheck(const config::Config& config) : config_(config) {}
 
-  /// Whether a pattern selects `job` for the check.
+  /// Whether `job` is checked when a glob matches it: --within needs a run, --overdue a schedule.
   bool applies_to(const job::Job& job) const;
   void add(const job::Job& job);
-  /// With --remind, adds what needs a person but does not fail the check. Call it for every job.
+  /// With --remind, adds alerts that do not fail the check. Call it for every job, checked or not.
   void add_reminders(const job::Job& job);
 
   /// Prints a line for each job or, with -q, for each that has not passed, and logs the `problems`.

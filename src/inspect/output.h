@@ -34,7 +34,7 @@ class SparseTable {
 
   /// Cells must be printable. Empty and missing ones are shown as "-".
   void add(std::vector<std::string> cells);
-  /// Empty if no row was added. The table must not be used afterwards.
+  /// Formats the table; empty if no row was added. The table must not be used afterwards.
   std::string take_text();
 
  private:

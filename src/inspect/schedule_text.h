@@ -10,13 +10,13 @@
 
 namespace redlock::inspect {
 
-/// `missed 2026-12-25 02:30:00`, or `skipped by a pause: 3 times, from ... to ...`.
+/// Describes `gap`: `missed 2026-12-25 02:30:00`, or `skipped by a pause: 3 times, from ...`.
 std::string gap_text(const job::MissedTimes& gap);
-/// `overdue by 9h30m` for a job that is overdue.
+/// Returns a text like `overdue by 9h30m`. The job must be overdue.
 std::string overdue_text(const job::Job& job);
 /// Why it is unknown whether `job`, which has a schedule, is overdue.
 std::string undecided_text(const job::Job& job);
-/// That recent runs alternate between two schedules, and the remedy; empty if they do not.
+/// A warning that recent runs alternate between two schedules, with the remedy; empty if not.
 std::string alternation_text(const job::Job& job);
 
 /// The schedule with the next run, whether the job is overdue, and the latest `max_gaps` groups of

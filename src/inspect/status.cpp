@@ -63,7 +63,7 @@ void print_status_text(const job::Job& job) {
     for (const std::string& text : schedule_lines(job, /*max_gaps=*/1)) line(text);
     return;
   }
-  // The table of servers has already shown the errors.
+  // Prints no errors for an undecided lock, because the table of servers has already shown them.
   if (job.is_available == job::Answer::unknown) return;
   line("last run unknown; " + history_problem(job));
   if (!job.is_complete()) line(kIncompleteResult);
