@@ -9,8 +9,8 @@
 namespace redlock::admin {
 
 /// --break: prompts unless --yes was given, and deletes the key wherever its holder is unchanged.
-/// 0 if the lock was broken or free; 75 if the holder has changed, the user declined, or there is
-/// only a pause or a slot that was not specified; 64 without a terminal for the prompt.
+/// Returns 0 if the lock was broken or free; 75 if the holder has changed, the user declined, or
+/// there is only a pause or a slot that was not specified; 64 without a terminal for the prompt.
 int break_lock(const config::Config& config, client::BatchClient& client, Log& log);
 
 /// --pause stores a pause, replacing any other; --resume deletes it and notifies the waiters. For a

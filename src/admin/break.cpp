@@ -35,14 +35,14 @@ bool rejects_notification(const redis::Reply& reply) {
 class BreakQuery : public client::Pipeline {
  public:
   BreakQuery(const job::Job& job, std::size_t index) : Pipeline(Routing::sticky) {
-    // A server that could not be read keeps its key, so it must not count in the quorum.
+    // Counts a server whose lock could not be read as failed, because it keeps its key.
     for (const job::Problem& problem : job.lock_problems) {
       if (problem.server_index == index) failure = problem.failure;
     }
     for (const job::Lock& lock : job.locks) {
       const std::optional<store::LockStatus>& status = lock.servers[index].status;
       if (!lock.holder || !status || (!status->exists && status->pause)) continue;
-      // A server without the key is asked too, because it may have got one during the prompt.
+      // Also sends the script to a server without the key, which may have got it during the prompt.
       const std::string& token = status->exists ? status->holder : lock.holder->holder;
       const auto slot = lock.slot > 0 ? std::optional<std::size_t>(lock.slot - 1) : std::nullopt;
       send_break(store::break_command(lock.key, job.key, token, slot), lock, token);
@@ -51,7 +51,7 @@ class BreakQuery : public client::Pipeline {
 
   /// The Lock::slot of each lock that has a different holder here, and was therefore not deleted.
   std::set<std::uint32_t> changed;
-  /// Why the break could not be recorded.
+  /// Why the break could not be recorded in the history; empty if there was no error.
   std::string history_error;
 
  private:
@@ -70,7 +70,7 @@ class BreakQuery : public client::Pipeline {
     if (code && code != Code::ok && code != Code::not_found) changed.insert(lock.slot);
     const std::optional<store::Holder> holder = store::parse_holder(token);
     if (code != Code::ok || !holder || holder->finished) return;
-    // Records it under both NAME#N and NAME, because the key may be a job or a slot.
+    // Records the break in the histories of both NAME#N and NAME: the key may be a job or a slot.
     record_break(lock.key, token);
     if (const auto slot = store::split_slot(lock.key)) record_break(slot->first, token);
   }
@@ -129,7 +129,7 @@ int remove_locks(const config::Config& config, client::BatchClient& client, cons
   int code = job::report_problems(job::problems_of(queries), job.server_count(), is_known, log);
   if (code != 0) log.error("the lock may still be held; check it with --status");
   if (answers.contains(job::Answer::no)) code = config::kExitHeld;
-  // After a partial success, the slots that were broken are listed.
+  // Prints that the lock was broken or, after a partial success, which of its slots were.
   if (!config.output.json)
     inspect::print(code == 0 ? printable(job.name) + ": lock broken\n" : broken);
   return code;
@@ -167,7 +167,7 @@ int break_lock(const config::Config& config, client::BatchClient& client, Log& l
     log.write(exists ? LogLevel::warning : LogLevel::error, message);
     if (!exists) code = config::kExitHeld;
   };
-  // The pause stays, because it may keep other hosts from starting until the holder has stopped.
+  // Only reports a pause, which may keep other hosts from starting until the holder has stopped.
   if (job.pause)
     report_remaining("--break does not end the pause; use --resume when the job may start again");
   // Reads the job again, because it may have nothing but an occurrence record.

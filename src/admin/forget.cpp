@@ -20,7 +20,7 @@ namespace {
 
 class ForgetUpdate : public WritePipeline {
  public:
-  /// `job` must have been read from this server, and have no running holder.
+  /// Deletes `job` from one server. It must have been read from there, and have no running holder.
   ForgetUpdate(const config::Config& config, const job::Job& job, std::size_t index)
       : WritePipeline(config) {
     update(redis::eval_command(store::scripts::kForgetOccurrences,
@@ -51,7 +51,7 @@ class ForgetUpdate : public WritePipeline {
     update(store::resume_command(job.key.get()));
   }
 
-  /// Uses one script for each key, because a hash slot migration can put them on different nodes.
+  /// Deletes the archives with one script each, as a migration can put them on different nodes.
   void forget_archives(const LockKey& key) {
     for (std::uint32_t number = 0; number < store::kArchives; ++number) {
       // A denial is ignored, because runs with that ACL do not use the archives either.

@@ -1,8 +1,8 @@
 // --forget with --once-for or --schedule: lets one occurrence run again.
 //
-// The starts are read before the lock, so one whose run does not hold the lock is over. Exactly
-// those are then cancelled, key by key. A run that starts in between keeps its start, so no step
-// needs to be atomic with another, and repeating the action completes it.
+// The starts are read before the lock, so a start whose run does not hold the lock has ended.
+// Exactly those starts are then cancelled, key by key. A run that begins in between keeps its
+// start, so no two steps need to be atomic, and repeating the action completes it.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -53,12 +53,12 @@ class StartsReader : public client::Pipeline {
 
 /// What the servers store about the occurrence and its job.
 struct ForgetTarget {
-  /// The starts that count in any key of any server, even if another has cancelled them.
+  /// The starts that any server's record or archive counts, even if another has cancelled them.
   core::Starts starts = {};
-  /// Some key has a start, which may be cancelled.
+  /// Whether any record or archive has a start of the occurrence, even a cancelled one.
   bool is_known = false;
   bool is_archive_denied = false;
-  /// Its `problems` include those of reading the starts.
+  /// The job, whose `problems` also include the failures to read the starts.
   job::Job job = {};
 
   void add(core::Starts more) {
@@ -66,7 +66,7 @@ struct ForgetTarget {
     std::erase_if(more, [](const core::Start& start) { return !start.counts(); });
     core::merge(starts, more);
   }
-  /// Whether the key of `server` belongs to one of `starts`, running or retained.
+  /// Whether the lock key on `server` is held or retained by the run of one of `starts`.
   bool owns(const job::Lock::Server& server) const {
     return server.has_key() && std::ranges::any_of(starts, [&server](const core::Start& start) {
              return server.status->holder.starts_with(start.run + '.');
@@ -102,7 +102,7 @@ ForgetTarget read_stored_occurrence(const config::Config& config, client::BatchC
 
 class CancelUpdate : public WritePipeline {
  public:
-  /// `stored` must have been read from every server, and outlive the update.
+  /// Cancels the starts on one server. `stored` must come from every server, and outlive this.
   CancelUpdate(const config::Config& config, const ForgetTarget& stored, std::size_t index)
       : WritePipeline(config), starts_(stored.starts) {
     const job::Lock::Server& lock = stored.job.lock().servers[index];

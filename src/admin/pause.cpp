@@ -24,13 +24,13 @@
 namespace redlock::admin {
 namespace {
 
-/// Runs read only the pause of the job. Returns the exit status.
+/// Logs that a single slot cannot be paused, as runs read only the job's pause. Returns 64.
 int reject_slot_name(Log& log) {
   log.error("NAME is one slot of a job; omit the slot number to pause or resume the whole job");
   return config::kExitUsage;
 }
 
-/// Reads the job again, because a run may have started just before the pause.
+/// Warns if the job is running. Reads it again, because a run may have begun just before the pause.
 void warn_about_running_job(const config::Config& config, client::BatchClient& client, Log& log) {
   const job::RunHistory history = job::read_job(config, client).history;
   if (!history.is_complete)
@@ -60,7 +60,7 @@ void report_pause(const config::Config& config, const job::Job& job, const Pause
       report::local_time(*target.missed), last_run.empty() ? "" : "; " + last_run));
 }
 
-/// The same for --resume NAME. Returns the exit status.
+/// Prints and logs a confirmed --resume NAME. Returns the exit status.
 int report_resume(const config::Config& config, const job::Job& job, const PauseResult& result,
                   Log& log) {
   if (result.is_partial)
@@ -134,7 +134,7 @@ int change_pause(const config::Config& config, client::BatchClient& client, Log&
   const job::Job literal = job::read_job(resolved, client, {.waiters = false});
   if (operand.find_first_of("*?") == std::string::npos)
     return change_pause_by_name(config, client, literal, change, log);
-  // A job that has run under this exact name takes precedence; version 1.0.0 accepts such names.
+  // Treats the operand as a name if a job has run under it, since version 1.0.0 allows * and ?.
   if (has_ever_run(literal) || literal.has_unlisted_token) {
     log.warning("a job has this name, so it is not used as a pattern");
     return change_pause_by_name(config, client, literal, change, log);

@@ -1,4 +1,4 @@
-// What the files for --pause and --resume share.
+// The types and functions that the files for --pause and --resume share.
 #pragma once
 
 #include <optional>
@@ -22,11 +22,10 @@ struct PauseChange : store::GlobPause {
 struct PauseTarget {
   PauseTarget(const config::Config& config, const job::Job& job, const PauseChange& change);
 
-  /// The commands that record that the job is paused for `remaining`, from `now_ms` since the
-  /// epoch.
+  /// The commands that record a pause of length `remaining` from `now_ms` (ms since the epoch).
   std::vector<redis::Command> mark_commands(std::int64_t now_ms, Duration remaining) const;
 
-  /// Not sanitized.
+  /// The job's NAME; not sanitized.
   std::string name;
   LockKey key;
   /// The cluster nodes that store the job; empty without a cluster.
@@ -38,7 +37,7 @@ struct PauseTarget {
   std::optional<store::PauseLog> pause_log;
   /// Set if --pause NAME has something to acknowledge.
   std::optional<store::Acknowledgement> acknowledgement;
-  /// The due time, if the job is behind.
+  /// The job's due time, if that has been reached or its run has failed; see job::is_behind().
   std::optional<std::int64_t> missed;
   /// For --resume: the times that the pause has skipped.
   std::optional<job::MissedTimes> skipped;
@@ -47,7 +46,7 @@ struct PauseTarget {
 struct PauseResult {
   /// A quorum has executed the update. If false, only `removed` is set.
   bool is_confirmed = false;
-  /// Some servers have failed.
+  /// Whether the update has failed on some servers, although a quorum has executed it.
   bool is_partial = false;
   /// The update has stored or ended a pause.
   bool is_changed = false;
@@ -77,9 +76,9 @@ void report_side_effects(const PauseChange& change, const std::vector<PauseTarge
 /// "3 of 20 jobs (a, b, c)" for `names`, which are not sanitized. At most five are shown.
 std::string jobs_text(const std::vector<std::string>& names, std::size_t total);
 
-/// Applies `change` to the jobs that match its glob. `literal` is the job whose name is the glob,
-/// and has not run. Returns the exit status: 0 if all jobs were found and a quorum has confirmed
-/// each update, 1 if no job matches.
+/// Applies `change` to the jobs that match its glob. `literal` is the job named like the glob,
+/// which has not run. Returns 0 if all jobs were found and a quorum has confirmed each update, and
+/// 1 if no job matches.
 int change_matching_pauses(const config::Config& config, client::BatchClient& client,
                            const job::Job& literal, const PauseChange& change, Log& log);
 

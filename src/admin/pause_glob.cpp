@@ -27,7 +27,7 @@ bool is_pausable(const job::Job& job) {
 }
 
 struct PauseSelection {
-  /// Sorted by name.
+  /// The jobs that match the glob, sorted by name.
   std::vector<PauseTarget> targets = {};
   job::ListingResult listing = {};
 };
@@ -46,7 +46,7 @@ PauseSelection select_jobs(const config::Config& config, client::BatchClient& cl
     targets.emplace(std::ranges::lower_bound(targets, literal.name, {}, &PauseTarget::name), config,
                     literal, change);
   }
-  // If the glob could not be read as a name, such a job may be missed, unless the ACL denies it.
+  // Marks the listing incomplete if a job named like the glob was unreadable but not denied.
   if (!literal.is_complete() && !std::ranges::all_of(literal.problems, &job::Problem::is_denial)) {
     job::add_new_problems(selection.listing.problems, literal.problems);
     selection.listing.is_complete = false;
@@ -102,9 +102,9 @@ bool print_pause_results(const config::Config& config, const std::vector<PauseTa
   return has_any;
 }
 
-/// Reads the jobs again, because a run may have started between the listing and the pause.
+/// Warns of running jobs. Lists them again, because a run may have begun just before the pause.
 void warn_about_running_jobs(const config::Config& config, client::BatchClient& client, Log& log) {
-  // The first listing has printed any warnings about the servers.
+  // Suppresses warnings about the servers, which the first listing has already logged.
   Log silent("", LogLevel::error);
   const auto warn = [&log](const job::Job& job, bool) {
     for (const job::Run& run : job.history.runs) {

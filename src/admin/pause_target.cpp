@@ -12,8 +12,8 @@ constexpr std::size_t kMaxPeriods = 32;
 /// A pause also skips a time up to this many seconds before it, because cron starts jobs late.
 constexpr std::int64_t kStartDelay = 5;
 
-/// Acknowledges only what `job` shows, so that --pause can name it, and not a run in progress. A
-/// failure can appear to end after `time`, because its host's clock may be ahead.
+/// What a --pause NAME at `time` acknowledges: the failures that `job` shows, so that it can name
+/// them, but no run in progress. A fast clock can make a failure seem to end after `time`.
 store::Acknowledgement acknowledgement_of(const job::Job& job, std::int64_t time) {
   std::int64_t failures = time - 1;
   if (const job::Run* const run = job.last_ended())

@@ -14,8 +14,8 @@
 namespace redlock::admin {
 namespace {
 
-/// Each page costs a connection and a few round trips per server, and about 3 KiB per job and
-/// round trip.
+/// How many jobs are updated at once. Each such page costs a connection and a few round trips per
+/// server, and about 3 KiB per job and round trip.
 constexpr std::size_t kPausesPerPage = 500;
 
 using store::scripts::Code;
@@ -37,7 +37,7 @@ class PauseUpdate : public WritePipeline {
       update_pause_key(*page.front(), jobs.front());
       return;
     }
-    // The pauses of several globs are compared by the server's clock, unless the ACL denies TIME.
+    // Reads the server's clock, by which the pauses of globs are compared; ours is the fallback.
     send({"TIME"}, [this, page](const redis::Reply& time) {
       const auto seconds =
           parse_integer<std::uint32_t>(time.elements.empty() ? "" : time.elements[0].text);
@@ -49,7 +49,7 @@ class PauseUpdate : public WritePipeline {
     });
   }
 
-  /// In the order of the page.
+  /// The result for each job, in the order of the page.
   std::vector<ServerPause> jobs;
 
  private:
@@ -72,7 +72,7 @@ class PauseUpdate : public WritePipeline {
       const Duration remaining = job.pause ? job.pause->remaining : Duration();
       for (redis::Command& mark : target.mark_commands(os::wall_ms(), remaining))
         send(std::move(mark), [](const redis::Reply&) {});
-      // Notifies the waiters. If that fails, they find out by polling.
+      // If no pause is left, notifies the waiters. If that fails, they find out by polling.
       if (!job.pause) send(store::notify_command(target.key), [](const redis::Reply&) {});
     };
     update(command(target, target.key.get()), job.error, on_reply);
@@ -87,7 +87,7 @@ class PauseUpdate : public WritePipeline {
   std::int64_t now_ms_ = os::wall_ms();
 };
 
-/// The result for the job at `position` in the page.
+/// Merges the servers' results for the job at `position` in the page, and adds to `problems`.
 PauseResult merge_updates(const std::list<PauseUpdate>& updates, std::size_t position,
                           job::Problems& problems) {
   job::Problems failed;
@@ -119,7 +119,7 @@ std::vector<PauseResult> update_pauses(const config::Config& config, client::Bat
                                        const PauseChange& change,
                                        const std::vector<PauseTarget>& targets,
                                        job::Problems& problems) {
-  // A page has the jobs of one cluster node, because WAIT covers only its own connection, and so
+  // Groups the jobs into pages by cluster node, because WAIT covers only its own connection, and so
   // that a failed node does not affect the jobs of the others.
   std::map<std::string, std::vector<std::vector<const PauseTarget*>>> pages_by_node;
   for (const PauseTarget& target : targets) {

@@ -22,8 +22,8 @@ constexpr std::int64_t kForever = 100LL * 365 * 86'400;
 /// different delay. Otherwise a daily check with --remind 1d would skip every other day.
 constexpr std::int64_t kStartJitter = 30;
 
-/// Identifies the command line. Different checks may have different recipients, so each has its own
-/// state.
+/// A text that identifies the check by its options. Different checks may have different recipients,
+/// so each has its own state.
 std::string check_id(const config::Config& config) {
   const config::InspectConfig& check = config.inspect;
   return fmt::format("{} {} {} {} {}", check.overdue.has_value(),

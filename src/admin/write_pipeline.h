@@ -24,7 +24,7 @@ class WritePipeline : public client::Pipeline {
   /// acknowledgements set `failure`.
   void update(redis::Command script, std::optional<redis::Failure>& error, OnReply on_reply,
               Access access = Access::required);
-  /// The same with `failure` as the error, so that the whole server counts as failed.
+  /// Sends a script and passes its CODE to `on_code`. An error makes the whole server fail.
   void update(redis::Command script, OnCode on_code = {}, Access access = Access::required);
 
   const config::Config& config() const { return config_; }
@@ -33,7 +33,7 @@ class WritePipeline : public client::Pipeline {
   void finish_batch() final;
 
   const config::Config& config_;
-  /// A script of the previous batch has succeeded.
+  /// Whether a script has succeeded with --wait-replicas, so that the next batch must send WAIT.
   bool needs_wait_ = false;
 };
 
