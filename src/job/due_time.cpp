@@ -81,6 +81,8 @@ Bounds due_after(const Job& job, const Events& events, ScheduledTimes& times, Ti
   Bounds due = first_unexcused(job, times, std::max(done, before_schedule));
   for (const Event& event : events) {
     if (!event.run || event.is_success() || event.end() <= job.acknowledged.failures) continue;
+    // Skip a start that was cancelled before COMMAND ran, but not a failure that was forgotten.
+    if (!event.counts && !event.is_listed && !event.details.took_ms) continue;
     const Time started = scheduled_time(event, times);
     if (started > done) due = {std::min(due.earliest, started), std::min(due.latest, started)};
   }

@@ -73,8 +73,9 @@ std::optional<OccurrenceStatus> merge_occurrence(const config::OccurrenceConfig&
 void merge_past_pauses(Job& job, const JobCopies& copies);
 std::optional<Schedule> merge_schedule(const Job& job, const JobCopies& copies);
 
-/// The latest starts of `record`, for merge_schedule(): at least ten, and back to the last success.
-core::Starts recent_starts(const store::OccurrenceRecord& record);
+/// The latest starts of `record`, for merge_schedule(): back to the last success, and at least ten,
+/// or `count` if that is more.
+core::Starts recent_starts(const store::OccurrenceRecord& record, std::size_t count = 0);
 
 /// The occurrence of the run with this ID or token; empty if no record lists the run.
 std::string occurrence_of(const std::string& run, const JobCopies& copies);

@@ -146,12 +146,12 @@ std::optional<Schedule> merge_schedule(const Job& job, const JobCopies& copies) 
   return schedule;
 }
 
-core::Starts recent_starts(const store::OccurrenceRecord& record) {
+core::Starts recent_starts(const store::OccurrenceRecord& record, std::size_t count) {
   core::Starts starts;
   bool has_success = false;
   bool has_schedule = false;
   for (const store::StoredOccurrence& occurrence : record.occurrences) {
-    if (has_success && has_schedule && starts.size() >= kComparedStarts) break;
+    if (has_success && has_schedule && starts.size() >= std::max(count, kComparedStarts)) break;
     for (const core::Start& start : occurrence.starts) {
       has_success = has_success || start.state == core::Start::State::succeeded;
       has_schedule = has_schedule || !store::details_of(start).schedule.empty();

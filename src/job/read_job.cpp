@@ -171,7 +171,9 @@ class JobReader : public client::Pipeline {
       if (record.error && !record.is_invalid && !redis::is_key_denied(reply.text))
         set_read_failure(copy.detail_failure, key, "occurrence record", reply);
       index_occurrences(copy, record, !is_listing_);
-      if (plan_.history != ReadPlan::History::none) copy.starts = recent_starts(record);
+      // To list the missed times of one job, the schedule of each listed run must be known.
+      const std::size_t count = is_listing_ ? 0 : store::kMaxHistoryEntries;
+      if (plan_.history != ReadPlan::History::none) copy.starts = recent_starts(record, count);
       if (is_listing_) record.occurrences = std::vector<store::StoredOccurrence>();
       // Drops runs that have started since the locks were read; they would appear to have died.
       for (store::StoredOccurrence& occurrence : record.occurrences) {

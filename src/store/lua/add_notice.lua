@@ -21,6 +21,9 @@ local OCCURRENCE = ARGV[8]
 local HOLDER = ARGV[9]
 
 local MAX_NOTICES = 20
+-- A notice from more than this many seconds in the future has no quiet period. Otherwise a host
+-- with a wrong clock would suppress all reports until its date.
+local MAX_CLOCK_AHEAD = 3600
 
 local id = '%00notices'
 local text = redis.pcall('GET', RECORD_KEY)
@@ -48,7 +51,9 @@ for notice in notices:gmatch('\t[^\t]+') do
   -- Only the latest notice with CAUSE decides.
   if cause == CAUSE and not has_cause then
     has_cause = true
-    if tonumber(TIME) < tonumber(quiet) and tonumber(time) >= tonumber(SINCE) then
+    local age = tonumber(TIME) - tonumber(time)
+    local applies = tonumber(time) >= tonumber(SINCE) and age >= -MAX_CLOCK_AHEAD
+    if applies and tonumber(TIME) < tonumber(quiet) then
       if SUBJECT == '-' then return {OK, run, quiet} end
       reporter = run
       quiet_until = quiet
