@@ -170,7 +170,7 @@ int break_lock(const config::Config& config, client::BatchClient& client, Log& l
   // Only reports a pause, which may keep other hosts from starting until the holder has stopped.
   if (job.pause)
     report_remaining("--break does not end the pause; use --resume when the job may start again");
-  // Reads the job again, because it may have nothing but an occurrence record.
+  // Read the job again, now with its occurrences: they may be the only sign that it has ever run.
   if (!job.pause && !has_ever_run(job)) report_unknown_name(job::read_job(config, client), log);
   // Breaking a lock can stop a job, so it never extends to slots that the user has not specified.
   if (!job.has_slots_option() && std::ranges::any_of(job.other_slots, has_holder))

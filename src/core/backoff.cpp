@@ -12,8 +12,8 @@ constexpr Duration kMaxExpiryJitter = Duration::milliseconds(20);
 /// time is twice the duration of the previous attempt, within these bounds.
 constexpr Duration kMinFinalAttemptLead = Duration::milliseconds(20);
 constexpr Duration kMaxFinalAttemptLead = Duration::milliseconds(500);
-/// Poll interval of a waiter that can be notified. To limit server load, it is multiplied by the
-/// queue position, up to kMaxPollFactor.
+/// A waiter that expects a notification still polls, at a random interval within these bounds. To
+/// limit server load, any poll interval is multiplied by the queue position, up to kMaxPollFactor.
 constexpr Duration kMinQueuedPoll = Duration::seconds(5);
 constexpr Duration kMaxQueuedPoll = Duration::seconds(10);
 constexpr std::int64_t kMaxPollFactor = 6;

@@ -55,8 +55,8 @@ void KeyRelease::send(LeaseContext& context, const OccurrenceProgress& occurrenc
                       std::size_t server) const {
   const ServerState& state = context.servers[server];
   const bool follows_acquire = state.is_setting_key();
-  // A release that follows a pending acquire must notify the next waiter, because a slow server may
-  // execute both only after we have exited.
+  // If our acquire is still pending, a slow server may grant it after we have exited, and so block
+  // a waiter. The release that follows it therefore notifies the next waiter, if there may be one.
   const bool may_have_waiters = state.in_queue || context.servers.size() == 1;
   Request request{.kind = RequestKind::release,
                   .attempt = follows_acquire ? state.pending->attempt : state.key_attempt,

@@ -16,8 +16,8 @@ void OccurrenceProgress::add_to_vote(const LeaseContext& context, Request& reque
 void OccurrenceProgress::add_to_release(const LeaseContext& context, std::size_t server,
                                         Request& request) const {
   if (!context.config.once) return;
-  // Notify all waiters of the occurrence if none of them can start it any more. A run that finds it
-  // exhausted does so too, because the last start may have died without notifying them.
+  // Notify all waiters once the occurrence has succeeded or used up --attempts. In the latter case,
+  // even a run that did not start does so, because the last run may have died before its release.
   const bool has_succeeded = result_ && result_->state == Start::State::succeeded;
   request.notifies_all = has_succeeded ? !has_result_[server] : is_exhausted_;
   const std::optional<PendingRequest>& pending = context.servers[server].pending;

@@ -167,8 +167,8 @@ struct Outcome {
   bool uptime_hidden = false;
   /// acquire: we lack the permission to read the pause.
   bool pause_hidden = false;
-  /// below_min_uptime, any error, or notifications unavailable: the error text of the server or the
-  /// system. Never contains a secret.
+  /// Explains below_min_uptime, an error, or why a queue request could not subscribe to
+  /// notifications. May quote the server or the system, but never contains a secret.
   std::string reason;
 };
 

@@ -24,9 +24,9 @@ struct MissedTimes {
   bool is_paused = false;
 };
 
-/// The scheduled times without a run, between and after the listed runs, the latest first. Omits
-/// times during a successful run, before the last schedule change and, unless paused, within
-/// `tolerance` of now. Empty if the history is incomplete or the schedule cannot be computed here.
+/// The scheduled times without a run since the oldest listed run, latest first. Omits times during
+/// a successful run or before the last schedule change, and unpaused times within `tolerance` of
+/// now. Empty if the history is incomplete or this host cannot compute the schedule.
 std::vector<MissedTimes> missed_times(const Job& job, Duration tolerance);
 
 /// The times that the last pause has skipped, unless a run has started since, or a later time has

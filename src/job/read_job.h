@@ -32,7 +32,7 @@ struct ReadPlan {
 /// Reads the job that `config` names, with all slots that it has used.
 Job read_job(const config::Config& config, client::BatchClient& client, const ReadPlan& plan = {});
 
-/// Returns the copies to fill from a node. They must outlive the read.
+/// Given a node, returns the JobCopy objects that its replies fill. They must outlive the read.
 using SelectCopies = std::function<std::vector<JobCopy*>(const client::ServerResult&)>;
 /// For a listing: fills many copies from each of the `nodes` of one server. Slots are not searched
 /// for, and occurrences are reduced to their IDs. Returns the results of the nodes that failed.

@@ -281,8 +281,8 @@ int ProcessTree::kill_all() {
   return denied;
 }
 
-/// Kills the newest children of this process. That catches a fork-and-exit loop, which outruns a
-/// full listing: its live process is adopted, and thus the newest child, when its parent exits.
+/// Kills our newest children, to stop a process that forks and exits faster than the tree can be
+/// listed. Each time it exits, we adopt its child, which thus becomes our newest.
 void ProcessTree::kill_newest_children() {
   if (listing_ == Listing::by_kernel) {
     list_living_children();

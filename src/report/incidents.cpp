@@ -149,8 +149,8 @@ Incidents IncidentFinder::find(const core::Verdict& verdict, TimePoint now) cons
     incident->notice.time = wall_seconds();
     found.all.push_back(std::move(*incident));
   }
-  // The servers are asked to select a reporter only after a routine result. Any other result causes
-  // output anyway, and its cause may be an outage of the servers.
+  // Let the servers vote on who reports only after a routine result (one that -q hides). Any other
+  // result is printed anyway, and may be due to an outage, in which case the vote would fail too.
   if (core::is_routine(verdict)) found.servers = responsive_servers(now);
   return found;
 }

@@ -112,7 +112,7 @@ class RunLogger {
   TimePoint delayed_at_ = TimePoint::past();
   bool start_declined_ = false;
   TimePoint progress_at_ = TimePoint::never();
-  /// When a release that has not succeeded yet is reported.
+  /// When to warn that the release is still being retried; never() if no warning is due.
   TimePoint slow_release_at_ = TimePoint::never();
   bool releasing_ = false;
   std::optional<TimePoint> granted_at_;

@@ -20,8 +20,8 @@ namespace {
 
 using JobQuery = std::function<std::string(const job::Job&, client::BatchClient&)>;
 
-/// Reads the job, and returns the result of `query` for it; empty after a failure. The client has
-/// its own timeouts but does not read signals, so a child process keeps the run interruptible.
+/// Reads the job and returns `query`'s result, or "" if the child fails. It uses a child process
+/// because the client ignores signals while it waits, and the run must stay interruptible.
 std::string query_job(const config::Config& config, const ProcessContext& context,
                       const JobQuery& query) {
   const auto read = [&] {

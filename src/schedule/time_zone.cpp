@@ -273,7 +273,7 @@ std::string name_zone_file(const std::string& path, const std::string& name_file
   if (!content) return "";
   std::string rule = footer_rule(content.value());
   if (rule == kUtcRule) return rule;
-  // Tries the first link before the resolved path: tzdata links Europe/Oslo to Europe/Berlin.
+  // Try the direct link target first: fully resolved, Europe/Oslo may become Europe/Berlin.
   for (const std::string& name : {name_in_path(path), name_in_path(read_symlink(path)),
                                   name_in_path(resolved_path(path)), name_in_file(name_file)}) {
     if (!is_shared_name(name)) continue;

@@ -19,7 +19,7 @@ namespace {
 /// Precedes the forwarded signal of a success, as in `success:signal=15`.
 constexpr std::string_view kSignalMark = "signal=";
 
-/// The pseudo user of a note that says who has used --break, as in `[break: alice@web-03]`.
+/// Stands in place of the user name in the note that records a --break: `[break: alice@web-03]`.
 constexpr std::string_view kBreakMark = "break";
 constexpr std::size_t kMaxBrokenByBytes = 80;
 

@@ -129,7 +129,7 @@ ParsedReply confirm_replication(const ParsedReply& granted, std::int64_t require
 /// Returns `tentative` (foreign or gone) unless the reply to ROLE identifies a replica or a
 /// Sentinel. It is also returned if ROLE is denied or unsupported.
 ParsedReply confirm_absence(const ParsedReply& tentative, const redis::Reply& role);
-/// Returns `tentative`, the rejection of EVAL, unless the reply to ROLE identifies a Sentinel.
+/// Explains an "unknown command" reply to EVAL: `is_sentinel` if ROLE says so, else `tentative`.
 ParsedReply explain_no_eval(const ParsedReply& tentative, const redis::Reply& role);
 
 core::Outcome to_outcome(redis::Failure failure);
