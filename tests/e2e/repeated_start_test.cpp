@@ -137,7 +137,8 @@ TEST_CASE("other hosts and lines that poll stay silent, and a skip costs them on
       line.quorum[0].reset_counters();
       CHECK(line.mails_at(day * kDay) == 0);
       CHECK(line.mails_at(day * kDay + kMinute, {polling.empty() ? "web2" : "web1"}) == 0);
-      CHECK(line.quorum[0].script_calls() == 3);
+      // Each of the two calls above also sends one script to advance the virtual time.
+      CHECK(line.quorum[0].script_calls() - 2 == 3);
     }
   }
 }

@@ -26,23 +26,25 @@ class VirtualTime {
   /// `options` select the servers, whose masters are `servers`. These must outlive this object.
   VirtualTime(Args options, std::vector<RedisServer*> servers)
       : options_(std::move(options)), servers_(std::move(servers)) {
-    // The servers' clocks cannot advance, and a run would report the difference.
-    for (RedisServer* server : servers_) server->command({"ACL", "SETUSER", "default", "-time"});
+    for (RedisServer* server : servers_) hide_clock(*server);
   }
   explicit VirtualTime(RedisServer& server) : VirtualTime({"-r", server.url()}, {&server}) {}
 
-  /// Advances to `seconds` after kStart. A lock keeps its lease, as if it had been renewed.
+  /// Advances to `seconds` after kStart. A lock keeps its lease, as if it had been renewed. A
+  /// server that is down is left out.
   void advance_to(std::int64_t seconds) {
     const std::int64_t step = kStart + seconds - (std::time(nullptr) + offset_);
     offset_ += step;
     for (RedisServer* server : servers_) {
-      for (const std::string& key : server->keys()) {
-        const long long ttl = server->pttl(key);
-        const bool is_lock = key.starts_with("lock:") && !server->get(key)->starts_with("paused");
-        if (ttl > 0 && !is_lock)
-          server->command({"PEXPIRE", key, std::to_string(ttl - step * 1000)});
-      }
+      const Reply reply = server->command({"EVAL", kShortenTtls, "0", std::to_string(step * 1000)});
+      if (reply.kind == Reply::Kind::error) FAIL("cannot advance the TTLs: ", reply.text);
     }
+  }
+
+  /// Starts one of the servers again, without its data. It must have been stopped or killed.
+  static void restart_empty(RedisServer& server) {
+    server.restart_empty();
+    hide_clock(server);
   }
 
   /// The host name of the following launches.
@@ -66,6 +68,20 @@ class VirtualTime {
   }
 
  private:
+  /// Subtracts ARGV[1] milliseconds from the TTL of every key that is not a held lock.
+  static constexpr const char* kShortenTtls = R"(
+    local step = tonumber(ARGV[1])
+    for _, key in ipairs(redis.call('KEYS', '*')) do
+      local ttl = redis.call('PTTL', key)
+      local is_lock = key:find('^lock:') and not tostring(redis.pcall('GET', key)):find('^paused')
+      if ttl > 0 and not is_lock then redis.call('PEXPIRE', key, ('%.0f'):format(ttl - step)) end
+    end)";
+
+  /// Forbids TIME, because the server's clock cannot advance and a run would report the difference.
+  static void hide_clock(RedisServer& server) {
+    server.command({"ACL", "SETUSER", "default", "-time"});
+  }
+
   const Args options_;
   const std::vector<RedisServer*> servers_;
   std::int64_t offset_ = kStart - std::time(nullptr);
