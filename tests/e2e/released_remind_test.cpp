@@ -1,0 +1,130 @@
+// The released versions (scripts/deps/released) keep working with what --remind and the pauses of
+// this version have stored.
+#include <doctest/doctest.h>
+
+#include <cstdint>
+#include <nlohmann/json.hpp>
+#include <string>
+#include <vector>
+
+#include "e2e/released_programs.h"
+#include "e2e/virtual_time.h"
+
+TEST_SUITE_BEGIN("released_remind");
+
+namespace redlock::test::released_remind {
+namespace {
+
+using Args = VirtualTime::Args;
+
+constexpr std::int64_t kHour = VirtualTime::kHour;
+constexpr std::int64_t kDay = VirtualTime::kDay;
+
+const Args kCheck{"-q", "--history", "--overdue", "15m", "--remind", "12h"};
+
+Args daily(const std::string& name, const std::string& script) {
+  return {"-q", "--schedule", "30 2 * * *", name, "-c", script};
+}
+
+/// The names in the output of `option` with --json.
+Args listed_names(const VirtualTime& time, Version version, const std::string& option) {
+  const ProcessResult result = time.launch({"--json", option}, program_of(version)).run();
+  CHECK_EXIT(result, exit_with(0));
+  CHECK(result.err == "");
+  Args names;
+  for (const nlohmann::json& job : nlohmann::json::parse(result.out)) names.push_back(job["name"]);
+  return names;
+}
+
+TEST_CASE("released versions list no further job after --remind and a pause, and run the job") {
+  SKIP_UNLESS(has_released());
+  for (const Version version :
+       {Version::format1, Version::format2, Version::format3, Version::format4}) {
+    CAPTURE(static_cast<int>(version));
+    RedisServer server;
+    VirtualTime time(server);
+    const auto old = [&](const Args& args) { return time.launch(args, program_of(version)).run(); };
+    CHECK_EXIT(time.run(daily("job", "false")), exit_with(1));
+    time.advance_to(kHour);
+    CHECK(time.run(kCheck).out.starts_with("job: overdue by "));
+    CHECK_EXIT(time.run({"--history", "typo", "--within", "1d", "--remind", "1d"}), exit_with(1));
+    for (const char* const argument : {"*", "job"}) {
+      CHECK_EXIT(time.run({"--pause", "inf", argument}), exit_with(0));
+      CHECK_EXIT(old({"-n", "job", "true"}), exit_with(75));
+      CHECK_EXIT(time.run({"--resume", argument}), exit_with(0));
+    }
+    time.advance_to(kDay);
+    // The builds of 0.1.0 have neither occurrences nor a list of all jobs.
+    if (version < Version::format3) {
+      CHECK(old({"job", "echo", "ran"}).out == "ran\n");
+      continue;
+    }
+    CHECK(listed_names(time, version, "--history") == Args{"job"});
+    CHECK(listed_names(time, version, "--list") == Args{});
+    const ProcessResult run = old(daily("job", "echo ran"));
+    CHECK(run.out + run.err == "ran\n");
+    CHECK_SAFETY(old(daily("job", "echo again")).out == "");
+    const ProcessResult history = old({"--history", "job"});
+    CHECK_EXIT(history, exit_with(0));
+    CHECK_FALSE(contains(history.out + history.err, "skipped"));
+    const ProcessResult check = time.run(kCheck);
+    CHECK_EXIT(check, exit_with(0));
+    CHECK(check.out + check.err == "");
+  }
+}
+
+TEST_CASE("a failed run of a released version keeps the state of --remind") {
+  SKIP_UNLESS(has_released());
+  for (const Version version : {Version::format3, Version::format4}) {
+    RedisServer server;
+    VirtualTime time(server);
+    CHECK_EXIT(time.run(daily("job", "false")), exit_with(1));
+    time.advance_to(kDay - kHour);
+    CHECK(time.run(kCheck).out.starts_with("job: overdue by "));
+    time.advance_to(kDay);
+    CHECK_EXIT(time.launch(daily("job", "false"), program_of(version)).run(), exit_with(1));
+    time.advance_to(kDay + kHour);
+    const ProcessResult check = time.run(kCheck);
+    CHECK_EXIT(check, exit_with(1));
+    CHECK(check.out + check.err == "");
+  }
+}
+
+TEST_CASE("--overdue of 1.1.0 agrees with this version after its --pause and --resume") {
+  SKIP_UNLESS(has_released());
+  for (const std::string argument : {"*", "job"}) {
+    // The job has succeeded, has failed, or has missed a time before the pause.
+    for (const std::string before : {"success", "failure", "miss"}) {
+      CAPTURE(argument);
+      CAPTURE(before);
+      RedisServer server;
+      VirtualTime time(server);
+      const auto check_both = [&time](int status) {
+        for (const Version version : {Version::format4, Version::current}) {
+          CAPTURE(static_cast<int>(version));
+          const Args check{"--history", "--overdue", "15m"};
+          CHECK_EXIT(time.launch(check, program_of(version)).run(), exit_with(status));
+        }
+      };
+      CHECK_EXIT(time.run(daily("job", "true")), exit_with(0));
+      time.advance_to(kDay);
+      if (before != "miss") time.run(daily("job", before == "success" ? "true" : "false"));
+      time.advance_to(kDay + kHour);
+      CHECK_EXIT(time.run({"--pause", "inf", argument}), exit_with(0));
+      time.advance_to(3 * kDay + kHour);
+      CHECK_EXIT(time.run({"--resume", argument}), exit_with(0));
+      time.advance_to(3 * kDay + 2 * kHour);
+      // Only a pause by name acknowledges an earlier problem.
+      check_both(before == "success" || argument == "job" ? 0 : 1);
+      time.advance_to(4 * kDay + kHour);
+      check_both(1);
+      CHECK_EXIT(time.run(daily("job", "true")), exit_with(0));
+      check_both(0);
+    }
+  }
+}
+
+}  // namespace
+}  // namespace redlock::test::released_remind
+
+TEST_SUITE_END();
