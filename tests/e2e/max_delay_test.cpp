@@ -8,6 +8,7 @@
 #include <thread>
 
 #include "e2e/once_job.h"
+#include "e2e/virtual_time.h"
 #include "support/cluster.h"
 #include "support/proxy.h"
 #include "support/quorum.h"
@@ -120,12 +121,18 @@ TEST_CASE("a late run never takes the lock, and its files have the outcome late"
   CHECK(contains(read_file(dir.file("m")), R"(runs_total{name="job",outcome="too_late"} 1)"));
 }
 
-TEST_CASE("each dropped occurrence has its own report") {
-  const RedisServer server;
-  const OnceJob job(server);
-  CHECK(contains(cron(job, limit("1h")).run().err, kReport));
-  const std::string later = "0 " + std::to_string((due() / 3600 + 1) % 24) + " * * *";
-  CHECK(contains(cron(job, {"-q", "--schedule", later, "--max-delay", "1m"}).run().err, kReport));
+TEST_CASE("each dropped occurrence is listed, but only one in twelve hours is reported") {
+  RedisServer server;
+  VirtualTime time(server);
+  for (const std::int64_t hour : {0, 1, 11, 13, 14}) {
+    CAPTURE(hour);
+    time.advance_to(hour * VirtualTime::kHour);
+    const ProcessResult late =
+        time.run({"-q", "--schedule", "@hourly", "--max-delay", "1m", "job", "true"});
+    CHECK_EXIT(late, exit_with(75));
+    CHECK((hour == 0 || hour == 13 ? contains(late.err, kReport) : late.err.empty()));
+  }
+  CHECK(time.history("job")["skipped"].size() == 5);
 }
 
 TEST_CASE("an occurrence that is running or exhausted is not reported as late") {

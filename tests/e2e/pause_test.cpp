@@ -68,7 +68,7 @@ TEST_CASE("a refused run honours -q and -E, reports the outcome paused, and reco
   const TempDir dir;
   const ProcessResult paused = job.manage({"--pause", "inf", "--json"});
   CHECK(nlohmann::json::parse(paused.out).at("pause").at("until").is_null());
-  CHECK(contains(paused.err, "no runs are recorded under this name"));
+  CHECK(contains(paused.err, "no job has this name, but a new one would be paused"));
   for (const char* const slots : {"1", "3"}) {
     const ProcessResult result =
         job.launch({"-q", "-E", "3", "--slots", slots, "--result-file", dir.file("result")}).run();
@@ -113,7 +113,8 @@ TEST_CASE("a new pause replaces the previous one, and a waiter starts when it ex
   const RedisServer server;
   const OnceJob job(server);
   CHECK_EXIT(job.manage({"--pause", "1h"}), exit_with(0));
-  CHECK(contains(job.manage({"--pause", "300ms"}).err, "replaces an earlier pause"));
+  CHECK(contains(job.manage({"--pause", "2h"}).err, "replaces an earlier pause"));
+  CHECK(contains(job.manage({"--pause", "300ms"}).err, "shortens an earlier pause"));
   CHECK_EXIT(job.launch({"-w", "1m"}).run(), exit_with(0));
 }
 

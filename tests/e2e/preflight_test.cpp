@@ -309,6 +309,7 @@ TEST_CASE("-q prints an unknown variable, a missing NAME and an overridden sched
 
 TEST_CASE("-q prints a --resume that may have left a pause, but not a routine pause or resume") {
   Quorum quorum(3);
+  CHECK_EXIT(redlock(quorum, {"job", "true"}).run(), exit_with(0));
   CHECK(redlock(quorum, {"-q", "--pause", "inf", "job"}).run().err == "");
   CHECK(redlock(quorum, {"-q", "--resume", "job"}).run().err == "");
   quorum[2].stop();
