@@ -32,9 +32,10 @@ void cron(const VirtualTime& time, const std::string& name, const std::string& s
 }
 
 /// Returns once the job is running. It ends with the returned object.
-Run start_long_run(const VirtualTime& time, const std::string& name) {
-  Run run =
-      time.launch({"--ttl", "10m", "--schedule", kDaily, name, "-c", "echo on; sleep 600"}).start();
+Run start_long_run(const VirtualTime& time, const std::string& name,
+                   const std::string& schedule = kDaily) {
+  Run run = time.launch({"--ttl", "10m", "--schedule", schedule, name, "-c", "echo on; sleep 600"})
+                .start();
   run.run_until([&run] { return !run.out().empty(); });
   return run;
 }
@@ -131,7 +132,11 @@ TEST_CASE("a pause by pattern excuses its own times, but does not hide a job tha
   time.advance_to(2 * kDay - kHour);
   CHECK_EXIT(time.run({"--pause", "inf", "*"}), exit_with(0));
   time.advance_to(2 * kDay + kHour);
-  CHECK(time.monitor() == exit_with(0));
+  CHECK_EXIT(time.run({"--history", "healthy", "--overdue", "15m"}), exit_with(0));
+  const ProcessResult check = time.run({"-q", "--history", "--overdue", "15m"});
+  CHECK_EXIT(check, exit_with(1));
+  CHECK(check.out.starts_with("stopped: overdue by 1d01h; due 2030-01-08 02:30:00; "));
+  CHECK(check.out.ends_with(" until --resume\n"));
   CHECK(time.history("healthy")["job_state"] == "paused");
   CHECK(time.history("healthy")["next"] == nullptr);
   CHECK_EXIT(time.run({"--resume", "*"}), exit_with(0));
@@ -232,6 +237,155 @@ TEST_CASE("a job that is always too late to start is overdue from its second tim
     CHECK(time.monitor() == exit_with(day == 0 ? 0 : 1));
   }
   CHECK_EXIT(time.run({"--pause", "1h", "j*"}), exit_with(0));
+}
+
+/// Runs `check` on one server, on three, and on three of which one is down.
+void on_each_quorum(void (*check)(VirtualTime)) {
+  SUBCASE("one server") {
+    RedisServer server;
+    check(VirtualTime(server));
+  }
+  SUBCASE("three servers") {
+    Quorum quorum(3);
+    check({quorum.arguments(), {&quorum[0], &quorum[1], &quorum[2]}});
+  }
+  SUBCASE("three servers, of which one is down") {
+    Quorum quorum(3);
+    quorum[0].kill9();
+    check({quorum.arguments(), {&quorum[1], &quorum[2]}});
+  }
+}
+
+TEST_CASE("a success without the schedule does not hide that all later runs are refused") {
+  on_each_quorum([](VirtualTime time) {
+    const auto refuse_all = [&time] {
+      for (const char* const name : {"once", "plain"}) {
+        CHECK_EXIT(time.run({"--schedule", kDaily, "--max-delay", "1m", name, "true"}),
+                   exit_with(75));
+      }
+    };
+    time.advance_to(kHour);
+    refuse_all();
+    time.advance_to(2 * kHour);
+    CHECK_EXIT(time.run({"--once-for", "by-hand", "once", "true"}), exit_with(0));
+    CHECK_EXIT(time.run({"plain", "true"}), exit_with(0));
+    CHECK(time.monitor() == exit_with(0));
+    for (const std::int64_t day : {1, 2, 100}) {
+      CAPTURE(day);
+      time.advance_to(day * kDay + kHour);
+      refuse_all();
+      CHECK(time.monitor() == exit_with(1));
+      for (const char* const name : {"once", "plain"}) {
+        CHECK(time.history(name)["overdue"] == true);
+        CHECK(time.history(name)["due"] == "2030-01-08T02:30:00Z");
+      }
+    }
+  });
+}
+
+TEST_CASE("a pause that was ended early excuses no later time, even if the job failed in it") {
+  on_each_quorum([](VirtualTime time) {
+    const std::string weekly = "30 2 * * 1";
+    std::vector<Run> runs;
+    for (const char* const name : {"by-name", "by-pattern"})
+      runs.push_back(start_long_run(time, name, weekly));
+    CHECK_EXIT(time.run({"--pause", "9d", "*"}), exit_with(0));
+    for (Run& run : runs) {
+      run.signal(SIGTERM);
+      run.wait();
+    }
+    time.advance_to(kHour);
+    CHECK_EXIT(time.run({"--resume", "by-name"}), exit_with(0));
+    CHECK_EXIT(time.run({"--resume", "*"}), exit_with(0));
+    CHECK(time.monitor() == exit_with(1));
+    for (const char* const name : {"by-name", "by-pattern"})
+      CHECK_EXIT(time.run({name, "true"}), exit_with(0));
+    CHECK(time.monitor() == exit_with(0));
+    for (const std::int64_t day : {7, 9, 10, 15}) {
+      CAPTURE(day);
+      time.advance_to(day * kDay + kHour);
+      CHECK(time.monitor() == exit_with(1));
+      for (const char* const name : {"by-name", "by-pattern"})
+        CHECK(time.history(name)["due"] == "2030-01-14T02:30:00Z");
+    }
+  });
+}
+
+TEST_CASE("an alarm lasts during and after a pause by pattern that refuses a run") {
+  on_each_quorum([](VirtualTime time) {
+    cron(time, "missed");
+    cron(time, "failed");
+    time.advance_to(kDay + 1);
+    cron(time, "failed", kDaily, 3);
+    const auto check_both_overdue = [&time] {
+      const ProcessResult check = time.run({"-q", "--history", "--overdue", "15m"});
+      CHECK_EXIT(check, exit_with(1));
+      const std::vector<std::string> lines = lines_in(check.out);
+      CHECK(lines.size() == 2);
+      for (const std::string& line : lines) CHECK(contains(line, "; due 2030-01-08 02:30:00; "));
+    };
+    time.advance_to(kDay + kHour);
+    CHECK_EXIT(time.run({"--pause", "1d", "*"}), exit_with(0));
+    check_both_overdue();
+    time.advance_to(2 * kDay + 1);
+    for (const char* const name : {"missed", "failed"})
+      CHECK_EXIT(time.run({"--schedule", kDaily, name, "true"}), exit_with(75));
+    check_both_overdue();
+    time.advance_to(2 * kDay + 2 * kHour);
+    check_both_overdue();
+  });
+}
+
+TEST_CASE("--pause NAME prints the failure or miss that it acknowledges, once and even with -q") {
+  on_each_quorum([](VirtualTime time) {
+    for (const char* const name : {"failed", "missed", "healthy"}) cron(time, name);
+    time.advance_to(kDay + 1);
+    cron(time, "failed", kDaily, 3);
+    cron(time, "healthy");
+    // No check has reported anything yet, because the tolerance has not passed.
+    time.advance_to(kDay + 5 * kMinute);
+    const std::string text =
+        "this pause acknowledges that the job has not succeeded for 2030-01-08 02:30:00, so "
+        "--overdue no longer reports that; last run ";
+    const ProcessResult failed = time.run({"-q", "--pause", "10m", "failed"});
+    CHECK_EXIT(failed, exit_with(0));
+    CHECK(failed.err.starts_with("redlock-run: failed: " + text + "2030-01-08 02:30:"));
+    CHECK(failed.err.ends_with(": exit status 3\n"));
+    const ProcessResult missed = time.run({"-q", "--json", "--pause", "10m", "missed"});
+    CHECK_EXIT(missed, exit_with(0));
+    CHECK(Json::parse(missed.err).at("level") == "error");
+    CHECK(contains(missed.err, text + "2030-01-07 02:30:"));
+    for (const char* const name : {"failed", "missed", "healthy"}) {
+      CHECK(time.run({"-q", "--pause", "10m", name}).err == "");
+      CHECK_EXIT(time.run({"--resume", name}), exit_with(0));
+    }
+    time.advance_to(kDay + kHour);
+    CHECK(time.monitor() == exit_with(0));
+    time.advance_to(2 * kDay + kHour);
+    CHECK(lines_in(time.run({"-q", "--history", "--overdue", "15m"}).out).size() == 3);
+  });
+}
+
+TEST_CASE("--pause NAME does not end an alarm that a manual run has suspended") {
+  for (const bool has_failed : {false, true}) {
+    CAPTURE(has_failed);
+    RedisServer server;
+    VirtualTime time(server);
+    cron(time, "job");
+    time.advance_to(kDay + 1);
+    if (has_failed) cron(time, "job", kDaily, 3);
+    time.advance_to(kDay + kHour);
+    Run manual = time.launch({"--ttl", "10m", "job", "-c", "echo on; sleep 600"}).start();
+    manual.run_until([&manual] { return !manual.out().empty(); });
+    const ProcessResult paused = time.run({"-q", "--pause", "1m", "job"});
+    CHECK_EXIT(paused, exit_with(0));
+    CHECK(paused.err == "");
+    manual.signal(SIGTERM);
+    manual.wait();
+    time.advance_to(kDay + 2 * kHour);
+    CHECK(time.monitor() == exit_with(1));
+    CHECK(time.history("job")["due"] == "2030-01-08T02:30:00Z");
+  }
 }
 
 TEST_CASE("a job that is resumed early is due at its next time") {
