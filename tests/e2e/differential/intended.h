@@ -11,6 +11,8 @@
 //   - An occurrence runs despite the REDLOCK_TOKEN of a run that has ended, as a plain run does.
 //   - With an empty prefix, only one of `q` and `{q}` has occurrences. They shared their record.
 //   - `[` in a host name and `:` in a user name are escaped, because they delimit stored fields.
+//   - The scheduled times inside a pause are listed as skipped, also by --resume.
+//   - The skipped occurrences of a job are reported at most once in twelve hours.
 #pragma once
 
 #include <algorithm>
@@ -156,6 +158,86 @@ inline std::vector<Intended> intended_since_110() {
   };
 }
 
+/// The differences in pauses and control commands that 1.2.0 announces.
+inline std::vector<Intended> intended_for_pauses() {
+  const Job missed{"job", Past::scheduled_done, k110, 3};
+  return {
+      {k010,
+       k110,
+       "a control command says that no job has the name",
+       [](Comparison& c) {
+         const Job* job = c.scenario.job(c.step.name);
+         const bool is_unknown = job == nullptr || job->past == Past::paused ||
+                                 c.step.has("--prefix") ||
+                                 (c.previous != nullptr && c.previous->has("--forget"));
+         if (is_unknown && c.step.has_any({"--pause", "--resume", "--break", "--forget"}))
+           c.allow_new_error("no job has this name");
+       },
+       {.steps = {{{{"--quiet"}, {"--break"}, {"--yes"}}, "job"}}}},
+
+      {k100,
+       k110,
+       "a control command says that it has removed the pause of another host",
+       [](Comparison& c) {
+         if (c.step.has_any({"--pause", "--resume", "--forget"}))
+           c.allow_new_error(" on web2 until ");
+       },
+       {.oldest = k100,
+        .jobs = {{"job", Past::paused, k100}},
+        .steps = {{{{"--quiet"}, {"--resume"}}, "job"}}}},
+
+      {k100,
+       k110,
+       "a run with -w or --once-for, but without --schedule, says that a pause has refused it",
+       [](Comparison& c) {
+         if (c.step.is_run() && !c.now.ran && c.step.has_any({"--wait", "--once-for"}) &&
+             !c.step.has("--schedule"))
+           c.allow_new_error("paused by ");
+       },
+       {.oldest = k100,
+        .jobs = {{"job", Past::paused, k100}},
+        .steps = {{{{"--quiet"}, {"--wait", "0.3"}}, "job", {"./job"}}}}},
+
+      {k110,
+       k110,
+       "--pause NAME says that it acknowledges a miss or failure",
+       [](Comparison& c) {
+         const Job* job = c.scenario.job(c.step.name);
+         if (c.step.has("--pause") && job != nullptr && job->is_behind())
+           c.allow_new_error("this pause acknowledges");
+       },
+       {.oldest = k110, .jobs = {missed}, .steps = {{{{"--quiet"}, {"--pause", "1h"}}, "job"}}}},
+
+      {k110,
+       k110,
+       "the times that were missed before a pause are still listed",
+       [](Comparison& c) {
+         if (c.previous != nullptr && c.previous->has("--pause")) c.allow_new_lines("missed ");
+       },
+       {.oldest = k110,
+        .jobs = {missed},
+        .steps = {{{{"--pause", "1h"}}, "job"}, {{{"--history"}}, "job"}}}},
+
+      {k110,
+       k110,
+       "a job stays overdue during a pause by pattern",
+       [](Comparison& c) {
+         if (c.previous == nullptr || !c.previous->takes_pattern() || !c.previous->has("--pause"))
+           return;
+         const auto is_overdue = [](const auto& member) {
+           return member.first.ends_with("/overdue") && member.second == "true";
+         };
+         if (std::ranges::any_of(c.scenario.jobs, &Job::is_behind) &&
+             (any_contains(c.now.output, "overdue by ") ||
+              std::ranges::any_of(c.now.members, is_overdue)))
+           c.allow_anything();
+       },
+       {.oldest = k110,
+        .jobs = {missed},
+        .steps = {{{{"--pause", "1h"}}, "*"}, {{{"--history"}, {"--overdue", "15m"}}}}}},
+  };
+}
+
 /// The differences that 1.1.0 has introduced.
 inline std::vector<Intended> intended_since_100() {
   return {
@@ -263,6 +345,7 @@ inline std::vector<Intended> intended_since_100() {
        },
        {.oldest = k100,
         .servers = Servers::one_of_three_down,
+        .jobs = {{"job", Past::succeeded, k100}},
         .steps = {{{{"--quiet"}, {"--resume"}}, "job"}}}},
 
       {k010b,
@@ -518,7 +601,8 @@ inline std::vector<Intended> intended_since_010() {
 
 inline std::vector<Intended> intended_differences() {
   std::vector<Intended> all;
-  for (const auto& part : {intended_since_110(), intended_since_100(), intended_since_010()})
+  for (const auto& part :
+       {intended_since_110(), intended_for_pauses(), intended_since_100(), intended_since_010()})
     all.insert(all.end(), part.begin(), part.end());
   return all;
 }

@@ -116,6 +116,11 @@ struct Job {
   }
   bool has_died() const { return was_held() && days_ago > 0; }
   bool has_record() const { return past >= Past::scheduled_done && past <= Past::id_failed; }
+  /// The job has not succeeded for a scheduled time that has passed.
+  bool is_behind() const {
+    const bool has_schedule = past >= Past::scheduled_done && past <= Past::scheduled_held;
+    return has_schedule && (past == Past::scheduled_failed || days_ago > 0);
+  }
   bool may_block() const {
     if (past == Past::foreign_key || past == Past::paused) return true;
     return days_ago == 0 && (was_held() || past == Past::cooldown || past == Past::paused_by_glob);
