@@ -95,7 +95,7 @@ PauseResult merge_updates(const std::list<PauseUpdate>& updates, std::size_t pos
   PauseResult result;
   for (const PauseUpdate& update : updates) {
     const ServerPause& job = update.jobs[position];
-    const std::optional<redis::Failure>& failure = job.error ? job.error : update.failure;
+    const std::optional<redis::Failure>& failure = update.failure ? update.failure : job.error;
     if (failure) failed.push_back({update.server_index, update.server, *failure});
     if (job.code == Code::ok) result.is_changed = true;
     if (job.pause && !failure) pauses.push_back(*job.pause);

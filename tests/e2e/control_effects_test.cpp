@@ -431,5 +431,16 @@ TEST_CASE("ordinary use is silent with a restricted ACL") {
   }
 }
 
+TEST_CASE("a seventeenth pattern says whose pause it displaces") {
+  Fleet fleet(1);
+  fleet.cron("job");
+  std::string glob = "*";
+  fleet.run_silently({"--pause", "1h", glob}, kBob);
+  for (int i = 0; i < 15; ++i) fleet.run_silently({"--pause", "2h", glob += '*'});
+  const std::string error = fleet.error({"--pause", "2h", "j*"});
+  CHECK(contains(error, "this replaces an earlier pause, set with '*'"));
+  CHECK(contains(error, "paused by bob on db1"));
+}
+
 }  // namespace
 }  // namespace redlock::test::control_effects

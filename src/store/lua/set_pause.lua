@@ -90,6 +90,11 @@ table.sort(pauses, function(a, b)
   if a.ends == b.ends then return a.glob < b.glob end
   return a.ends > b.ends
 end)
+-- format() drops these pauses.
+for i = MAX_LINES + 1, #pauses do
+  local pause = pauses[i]
+  if pause.glob ~= '' and pause.ends > now then result[#result + 1] = describe(pause) end
+end
 local longest = pauses[1]
 local ttl = longest and longest.ends - now or 0
 if ttl > 0 then result[2] = describe(longest) end
