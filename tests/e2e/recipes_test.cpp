@@ -46,6 +46,10 @@ TEST_CASE("the recipes assume the README's configuration file") {
   CHECK(contains(readme_block("redis = "), line));
 }
 
+TEST_CASE("the README's timer has the command line of the recipe") {
+  CHECK(contains(recipe("Existing systemd timer").at(1), readme_block("ExecStart=")));
+}
+
 TEST_CASE("the shared set-up rejects a URL without the password, and users outside the group") {
   SKIP_UNLESS(is_privileged());
   const Sandbox sandbox(kGroupMember);
