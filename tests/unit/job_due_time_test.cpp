@@ -12,6 +12,7 @@
 #include "schedule/cron.h"
 #include "schedule/occurrence.h"
 #include "unit/stored_job.h"
+#include "unit/stored_pause.h"
 
 TEST_SUITE_BEGIN("job.due_time");
 
@@ -49,17 +50,22 @@ class Nightly {
   void fail(Time start, Time took = kMinute) { finish(run_at(start, took, RunState::failure)); }
   /// Holds the lock for `took`, and records no end.
   void hold(Time start, Time took = 1000 * kDay) {
-    server.acquire(std::make_shared<StoredRun>(run_at(start, took)));
+    REQUIRE(server.acquire(std::make_shared<StoredRun>(run_at(start, took))));
   }
-  void refuse(Time start, bool is_paused) { server.refuse(run_at(start, 0), is_paused); }
-  void pause(Time start, Time end) {
-    server.set_pause(end);
-    server.mark_pause({start, end});
+  /// A run that a pause refuses, or else --max-delay.
+  void refuse(Time start) {
+    StoredRun run = run_at(start, 0);
+    run.is_late = true;
+    server.acquire(std::make_shared<StoredRun>(run));
   }
-  void pause_by_name(Time start, Time end) {
-    pause(start, end);
-    server.acknowledge(start);
+  void execute(const test::PauseCommand& command) {
+    command.execute(server, command.target(at(command.now)));
   }
+  void pause(Time start, Time end) { execute({"*", start, end}); }
+  void pause_by_name(Time start, Time end) { execute({"", start, end}); }
+  void resume(Time now) { execute({"*", now}); }
+  /// A pause by version 1.0.0, which writes no mark.
+  void pause_without_mark(Time start, Time end) { server.pause("", start, end); }
 
   /// A run without --schedule.
   StoredRun manual_run(Time start, Time took) {
@@ -73,6 +79,7 @@ class Nightly {
     StoredRun run = manual_run(start, took);
     run.occurrence = occurrence.id;
     run.result = result;
+    run.is_old = is_old_version;
     if (!is_old_version)
       run.details = {schedule::canonical_text(cron), stored_zone.value_or(zone), occurrence.due,
                      occurrence.next_due};
@@ -81,7 +88,7 @@ class Nightly {
 
   void finish(const StoredRun& run) {
     const auto stored = std::make_shared<StoredRun>(run);
-    server.acquire(stored);
+    REQUIRE(server.acquire(stored));
     server.release(stored);
   }
 
@@ -99,6 +106,17 @@ Nightly healthy() {
   Nightly job;
   job.succeed(night(0));
   return job;
+}
+
+/// The missed times as `FIRST-LAST:COUNT `, in days for night(). Skipped ones are in parentheses.
+std::string gaps_of(const Nightly& job, Time now) {
+  std::string text;
+  for (const MissedTimes& gap : missed_times(job.at(now), kDefaultTolerance)) {
+    const std::string range = fmt::format("{}-{}:{}", (gap.first - night(0)) / kDay,
+                                          (gap.last - night(0)) / kDay, gap.count);
+    text += gap.is_paused ? "(" + range + ") " : range + " ";
+  }
+  return text;
 }
 
 TEST_CASE("a job that stops is ok, then late, and missed after the tolerance") {
@@ -206,7 +224,8 @@ TEST_CASE("the first run of a new schedule is not late for earlier times of that
     job.expression = "0 * * * *";
     job.succeed(night(0));
     job.expression = "30 2 * * *";
-    job.refuse(night(0) + (30 * kMinute), true);
+    job.pause_without_mark(night(0) + (20 * kMinute), night(0) + (40 * kMinute));
+    job.refuse(night(0) + (30 * kMinute));
   }
   SUBCASE("after a success without a schedule") {
     job.finish(job.manual_run(night(0), kMinute));
@@ -215,7 +234,7 @@ TEST_CASE("the first run of a new schedule is not late for earlier times of that
     job.is_old_version = true;
     job.succeed(night(0), 1);
     job.is_old_version = false;
-    job.refuse(night(0) + kMinute, false);
+    job.refuse(night(0) + kMinute);
   }
   job.expression = "0 * * * *";
   const Time first = night(0) + (9 * kHour);
@@ -231,7 +250,7 @@ TEST_CASE("version 1.0.0 may make the first run of a new schedule") {
   job.is_old_version = true;
   job.hold(first, 30 * kMinute);
   job.is_old_version = false;
-  job.refuse(first + 1, false);
+  job.refuse(first + 1);
   CHECK(job.due(first + kMinute) == first + kHour);
   CHECK(job.due(first + kDay) == first);
 }
@@ -239,45 +258,192 @@ TEST_CASE("version 1.0.0 may make the first run of a new schedule") {
 TEST_CASE("a time whose ID was done in the previous zone is not missed") {
   Nightly job = healthy();
   job.zone = "America/New_York";
-  job.refuse(night(0) + (5 * kHour), false);
+  job.refuse(night(0) + (5 * kHour));
   CHECK(job.due(night(1)) == night(1) + (5 * kHour));
 }
 
-TEST_CASE("a pause covers the times until its end") {
+TEST_CASE("a job whose runs are all refused is due from the first, also after --once-for") {
+  Nightly job;
+  job.refuse(night(0) + kHour);
+  StoredRun once = job.manual_run(night(0) + (2 * kHour), kMinute);
+  once.occurrence = "v1";
+  job.finish(once);
+  for (Time day = 1; day <= 5; ++day) {
+    job.refuse(night(day) + kHour);
+    CHECK(job.due(night(day) + (2 * kHour)) == night(1));
+    CHECK(job.overdue(night(day) + (2 * kHour)) == Answer::yes);
+  }
+}
+
+TEST_CASE("a failure stays due after a change of the schedule") {
+  Nightly job = healthy();
+  job.fail(night(1));
+  job.expression = "0 2 1 * *";
+  SUBCASE("whose first run is refused") {
+    job.refuse(night(31) + kHour);
+  }
+  SUBCASE("whose first run holds the lock") {
+    job.hold(night(31), kDay);
+  }
+  CHECK(job.due(night(31) + (2 * kHour)) == night(1));
+  job.succeed(night(59));
+  CHECK(job.due(night(60)) == night(90));
+}
+
+TEST_CASE("forgetting an occurrence does not end an alarm") {
+  Nightly job;
+  SUBCASE("of a new job") {}
+  SUBCASE("of a job that has succeeded") {
+    job.succeed(night(0));
+  }
+  job.fail(night(1));
+  job.server.forget(job.run_at(night(1), 0).occurrence, night(1) + kHour);
+  CHECK(job.due(night(1) + (2 * kHour)) == night(1));
+  CHECK(job.overdue(night(1) + (2 * kHour)) == Answer::yes);
+}
+
+TEST_CASE("a pause excuses the times until its end") {
   Nightly job = healthy();
   job.pause(night(0) + kHour, night(3) + kHour);
   CHECK(job.state(night(3)) == "paused");
   CHECK(job.at(night(1)).schedule->next == night(4));
   CHECK(job.due(night(9)) == night(4));
-  job.pause(night(1) + kHour, night(1) + kHour);
+  job.resume(night(1) + kHour);
   CHECK(job.due(night(9)) == night(2));
+}
+
+TEST_CASE("a pause by pattern does not excuse an earlier time, even while it lasts") {
+  Nightly job = healthy();
+  job.pause(night(1) + kHour, night(3) + kHour);
+  job.refuse(night(2));
+  CHECK(job.overdue(night(2) + kHour) == Answer::yes);
+  CHECK(job.due(night(9)) == night(1));
+}
+
+TEST_CASE("--resume stores the end of the pause for a job that is behind") {
+  Nightly job;
+  job.expression = "0 2 * * 5";
+  job.succeed(night(0));
+  const auto run = std::make_shared<StoredRun>(job.run_at(night(7), kHour, RunState::failure));
+  job.server.acquire(run);
+  job.pause(night(7) + kMinute, night(16));
+  job.server.release(run);
+  job.resume(night(7) + (2 * kHour));
+  job.finish(job.manual_run(night(8), kMinute));
+  for (const Time day : {15, 16, 17, 30, 200}) CHECK(job.overdue(night(day)) == Answer::yes);
+  CHECK(job.due(night(17)) == night(14));
+}
+
+TEST_CASE("later pauses keep the time that an earlier one has skipped") {
+  Nightly job;
+  job.expression = "0 2 1 * *";
+  job.succeed(night(0));
+  job.pause(night(31) - kMinute, night(31) + (9 * kMinute));
+  // These are more pauses than the mark can list.
+  for (Time count = 1; count <= 50; ++count) {
+    const Time start = night(31) + (count * 12 * kHour);
+    job.pause(start, start + kHour);
+    if (count % 2 == 0) job.resume(start + kMinute);
+  }
+  CHECK(job.due(night(58)) == night(59));
+  CHECK(gaps_of(job, night(58)) == "(31-31:1) ");
 }
 
 TEST_CASE("of the marks of several servers, that of --resume applies") {
   Nightly job = healthy();
-  job.server.mark_pause({night(0) + kHour, std::nullopt});
+  job.pause(night(0) + kHour, store::kEndless);
   const JobCopy stale = job.server.read(night(5));
-  job.server.mark_pause({night(2) + kHour, night(2) + kHour});
+  job.resume(night(2) + kHour);
   const JobCopy current = job.server.read(night(5));
   CHECK(test::merged({stale, current, current}, {}, night(5)).schedule->due == night(3));
   CHECK(test::merged({current, current, stale}, {}, night(5)).schedule->due == night(3));
 }
 
-TEST_CASE("a pause that version 1.0.0 has ended early does not cover the future") {
+TEST_CASE("a pause by version 1.1.0 excuses all times until its end") {
   Nightly job = healthy();
-  job.server.mark_pause({night(0) + kHour, night(30)});
-  CHECK(job.due(night(2)) == night(1));
+  test::PauseCommand{"*", night(1) + kHour, night(3) + kHour}.execute_in_1_1_0(job.server);
+  CHECK(job.due(night(2)) == night(4));
+  CHECK(job.due(night(5)) == night(4));
+  CHECK(gaps_of(job, night(4) + kHour) == "4-4:1 (2-3:2) ");
+  SUBCASE("which --resume changes") {
+    test::PauseCommand{"*", night(2) + kHour}.execute_in_1_1_0(job.server);
+    CHECK(job.due(night(5)) == night(3));
+  }
+  SUBCASE("also after a pause by this version") {
+    job.pause(night(4) - kHour, night(4) + kHour);
+    CHECK(job.due(night(9)) == night(5));
+  }
 }
 
-TEST_CASE("a run that a pause has refused covers its time, but not an earlier failure") {
+TEST_CASE("a pause that an older version has ended without a mark does not cover the future") {
   Nightly job = healthy();
-  job.refuse(night(1), true);
+  const test::PauseCommand pause{"*", night(0) + kHour, night(30)};
+  SUBCASE("a pause by version 1.1.0") {
+    pause.execute_in_1_1_0(job.server);
+  }
+  SUBCASE("a pause by this version") {
+    job.execute(pause);
+  }
+  Nightly unused = job;
+  unused.server.resume("*", night(0) + (2 * kHour));
+  CHECK(unused.due(night(2)) == night(1));
+  job.refuse(night(1));
+  job.server.resume("*", night(1) + kHour);
+  CHECK(job.due(night(3)) == night(2));
+  // A run proves that the pause has ended, also once the stored end has passed.
+  job.succeed(night(3));
+  CHECK(job.due(night(31)) == night(4));
+}
+
+TEST_CASE("version 1.1.0 reads the end of the pause, unless the job is behind") {
+  Nightly job = healthy();
+  // The first field of the mark's value.
+  const auto excused = [&job](const test::PauseCommand& command, Duration remaining) {
+    const std::vector<redis::Command> marks =
+        command.target(job.at(command.now)).mark_commands(command.now * 1000, remaining);
+    const std::string& value = marks.at(0).back();
+    return value.substr(0, value.find(' '));
+  };
+  const Time before = night(1) - kHour;
+  const Time behind = night(1) + kHour;
+  const Duration day = Duration::seconds(kDay);
+  CHECK(excused({"*", before, before + kDay}, day) == std::to_string(before + kDay));
+  CHECK(excused({"*", before, store::kEndless}, Duration::infinite()) == "inf");
+  CHECK(excused({"*", behind, behind + kDay}, day) == std::to_string(night(1) - 1));
+  CHECK(excused({"", behind, behind + kDay}, day) == std::to_string(behind + kDay));
+  job.pause(before, store::kEndless);
+  CHECK(excused({"*", behind}, Duration()) == std::to_string(behind));
+}
+
+TEST_CASE("a pause that leaves only the mark of a refused run excuses its time, but no failure") {
+  Nightly job = healthy();
+  job.pause_without_mark(night(1) - kHour, night(1) + kMinute);
+  job.refuse(night(1));
   CHECK(job.due(night(1) + kHour) == night(2));
+  CHECK(gaps_of(job, night(1) + kHour) == "(1-1:1) ");
   job.fail(night(2));
-  job.refuse(night(2) + kHour, true);
+  job.pause_without_mark(night(2) + kHour - 1, night(3) + kMinute);
+  job.refuse(night(2) + kHour);
   CHECK(job.due(night(2) + (2 * kHour)) == night(2));
-  job.refuse(night(3), true);
+  job.refuse(night(3));
   CHECK(job.due(night(3) + kHour) == night(2));
+}
+
+TEST_CASE("a pause by name acknowledges the misses before it, which stay listed") {
+  Nightly job = healthy();
+  job.pause_by_name(night(2) + kHour, night(2) + kHour + 1);
+  CHECK(job.due(night(2) + (2 * kHour)) == night(3));
+  CHECK(gaps_of(job, night(2) + (2 * kHour)) == "1-2:2 ");
+}
+
+TEST_CASE("a pause by name acknowledges the times that a hung run has blocked, but not that run") {
+  Nightly job = healthy();
+  job.hold(night(1), 5 * kDay);
+  CHECK(job.overdue(night(3)) == Answer::yes);
+  job.pause_by_name(night(3) + kHour, night(3) + kHour + 1);
+  CHECK(job.overdue(night(4) + kTolerance) == Answer::no);
+  CHECK(job.overdue(night(4) + kTolerance + 1) == Answer::yes);
+  CHECK(job.due(night(6)) == night(1));
 }
 
 TEST_CASE("a pause by name acknowledges the failures before it, and no later one") {
@@ -312,19 +478,18 @@ TEST_CASE("a failure in version 1.0.0 can be acknowledged before the schedule is
   job.fail(night(0));
   job.pause_by_name(night(0) + kHour, night(0) + kHour + 1);
   job.is_old_version = false;
-  job.refuse(night(0) + (2 * kHour), false);
+  job.refuse(night(0) + (2 * kHour));
   CHECK(job.due(night(0) + (3 * kHour)) == night(1));
 }
 
 TEST_CASE("an acknowledgement applies only if a quorum has it, and it is not in the future") {
   Nightly job = healthy();
   job.fail(night(1));
-  job.pause(night(1) + kHour, night(1) + kHour + 1);
   const Time now = night(1) + (2 * kHour);
   const JobCopy without = job.server.read(now);
-  job.server.acknowledge(night(1) + kHour);
+  job.pause_by_name(night(1) + kHour, night(1) + kHour + 1);
   const JobCopy with = job.server.read(now);
-  job.server.acknowledge(night(9));
+  job.server.set_mark(store::acknowledge_command(with.key, {night(9), night(9)}), now);
   const JobCopy future = job.server.read(now);
   const auto due = [&](const JobCopies& copies) {
     return test::merged(copies, {}, now).schedule.value().due;
@@ -351,7 +516,7 @@ TEST_CASE("a pause between two times does not affect a manual run") {
 TEST_CASE("a pause that only a minority has stored covers nothing") {
   Nightly paused = healthy();
   paused.pause(night(1) - kHour, night(1) + kHour);
-  paused.refuse(night(1), /*is_paused=*/true);
+  paused.refuse(night(1));
   const JobCopy with = paused.server.read(night(1) + (2 * kHour));
   const JobCopy without = healthy().server.read(night(1) + (2 * kHour));
   const auto due = [](const JobCopies& copies) {
@@ -364,10 +529,10 @@ TEST_CASE("a pause that only a minority has stored covers nothing") {
 
 TEST_CASE("a job is behind from its due time on, even during a pause") {
   Nightly job = healthy();
-  job.server.set_pause(night(9));
   CHECK_FALSE(is_behind(job.at(night(1) - kMinute)));
   CHECK(is_behind(job.at(night(1))));
   job.fail(night(1));
+  job.pause(night(1) + kMinute, night(9));
   CHECK(is_behind(job.at(night(1) + kMinute)));
   job.pause_by_name(night(1) + (2 * kMinute), night(9));
   CHECK_FALSE(is_behind(job.at(night(5))));
@@ -438,8 +603,20 @@ TEST_CASE("one change of the schedule is not an alternation, and old ones are fo
   CHECK_FALSE(job.at(night(13)).schedule->alternative);
 }
 
+TEST_CASE("12 hosts that each have their own minute are reported as alternating") {
+  Nightly job;
+  for (Time day = 0; day < 3; ++day) {
+    for (Time host = 0; host < 12; ++host) {
+      job.expression = fmt::format("{} 2 * * *", host * 5);
+      job.succeed(night(day) + (host * 5 * kMinute));
+    }
+    CHECK(job.at(night(day) + kHour).schedule->alternative);
+    CHECK(job.at(night(day + 1) - kMinute).schedule->alternative);
+  }
+}
+
 TEST_CASE("a host with a wrong clock does not move the due time") {
-  for (const Time skew : {-400 * kDay, -kDay, kDay, 400 * kDay}) {
+  for (const Time skew : {-400 * kDay, -2 * kDay, kDay, 400 * kDay}) {
     for (const bool is_old_version : {false, true}) {
       CAPTURE(skew);
       CAPTURE(is_old_version);
@@ -455,10 +632,12 @@ TEST_CASE("a host with a wrong clock does not move the due time") {
 
 TEST_CASE("marks from the future are ignored") {
   Nightly job = healthy();
-  job.server.mark_pause({night(30), night(31)});
+  const store::PauseLog future{.time = night(30), .periods = {{night(0), night(31)}}};
+  job.server.set_mark(store::pause_log_command(LockKey("job"), future, night(31)), night(1));
+  job.pause_without_mark(night(1) - 1, night(1) + 1);
   job.skew = 30 * kDay;
   job.expression = "0 2 1 * *";
-  job.refuse(night(1), true);
+  job.refuse(night(1));
   CHECK(job.due(night(2)) == night(1));
 }
 
@@ -501,16 +680,6 @@ TEST_CASE("without a quorum of histories or records, the answer is unknown") {
   }
 }
 
-/// As `FIRST-LAST:COUNT `, in days for night().
-std::string gaps_of(const Nightly& job, Time now) {
-  std::string text;
-  for (const MissedTimes& gap : missed_times(job.at(now), kDefaultTolerance)) {
-    text += fmt::format("{}-{}:{} ", (gap.first - night(0)) / kDay, (gap.last - night(0)) / kDay,
-                        gap.count);
-  }
-  return text;
-}
-
 TEST_CASE("missed times are those without a start, outside of a success and the tolerance") {
   Nightly job = healthy();
   job.fail(night(3) - 4);
@@ -519,16 +688,27 @@ TEST_CASE("missed times are those without a start, outside of a success and the 
   CHECK(gaps_of(job, night(7) + kTolerance + 1) == "7-7:1 4-4:1 1-2:2 ");
 }
 
-TEST_CASE("times before the last pause or change of the schedule are not listed as missed") {
+TEST_CASE("times before the last change of the schedule are not listed as missed") {
   Nightly job = healthy();
-  SUBCASE("a pause") {
-    job.pause(night(1) - kHour, night(3) + kHour);
-  }
-  SUBCASE("a change") {
-    job.expression = "0 2 * 1 *";
-    job.succeed(night(3));
-  }
+  job.expression = "0 2 * 1 *";
+  job.succeed(night(3));
   CHECK(gaps_of(job, night(5) + kHour) == "4-5:2 ");
+}
+
+TEST_CASE("the times of one gap are listed as skipped inside a pause, and as missed outside") {
+  Nightly job = healthy();
+  job.pause(night(1) + kHour, night(3) + kHour);
+  job.pause(night(6) - kMinute, night(6) + kMinute);
+  CHECK(gaps_of(job, night(6) + 1) == "(6-6:1) 4-5:2 (2-3:2) 1-1:1 ");
+  job.succeed(night(8));
+  CHECK(gaps_of(job, night(8) + kHour) == "7-7:1 (6-6:1) 4-5:2 (2-3:2) 1-1:1 ");
+}
+
+TEST_CASE("a time that is run after its pause is not listed as skipped") {
+  Nightly job = healthy();
+  job.pause(night(1) - kHour, night(2) + kHour);
+  job.succeed(night(2) + (2 * kHour));
+  CHECK(gaps_of(job, night(3)) == "(1-1:1) ");
 }
 
 TEST_CASE("missed times are listed after the history has expired, and counted up to a limit") {
@@ -558,8 +738,8 @@ TEST_CASE("extreme stored numbers do not overflow") {
                 .value()
                 .front());
         copy.record.marks = store::parse_marks(fmt::format(
-            "\tcancelled 0.0@paused {0} {0} {1}\tcancelled 0.0@pause_end {0} {0} {2} {0}",
-            a < 0 ? night(1) : a, details, b));
+            "\tcancelled 0.0@paused {0} {0} {1}\tcancelled 0.0@pause_end {0} {0} {2} {0} {2} {3} {2}",
+            a < 0 ? night(1) : a, details, b, a));
         const Job job = test::merged({copy}, {}, night(2));
         CHECK(job.schedule);
         state_of(job, kDefaultTolerance);
@@ -573,22 +753,28 @@ TEST_CASE("parse_marks reads each mark, and skips malformed and unknown ones") {
   const store::Marks marks = store::parse_marks(
       "\tcancelled 0.0@schedule 5 10 schedule=0 2 * * *;zone=UTC;due=7;next=8"
       "\tcancelled 0.0@later 11 11 x\tcancelled 0.0@paused 12 12 due=9"
-      "\tcancelled 0.0@pause_end 13 13 20 13\tcancelled 0.0@acknowledged 9 14 14");
+      "\tcancelled 0.0@pause_end 13 13 20 13 2 3 4 12 20"
+      "\tcancelled 0.0@acknowledged 9 14 15");
   CHECK(marks.schedule.value().first_time == 5);
   CHECK(marks.schedule->time == 10);
   CHECK(marks.schedule->details.schedule == "0 2 * * *");
   CHECK(marks.schedule->details.next_due == 8);
   CHECK(marks.paused.value().details.due == 9);
-  CHECK(marks.pause_end.value().time == 13);
-  CHECK(marks.pause_end->end == 20);
-  CHECK(marks.acknowledged == 14);
-  CHECK_FALSE(store::parse_marks("\tcancelled 0.0@pause_end 13 13 inf 13").pause_end.value().end);
+  CHECK(marks.pauses.value().time == 13);
+  CHECK(marks.pauses->unknown_until == 2);
+  REQUIRE(marks.pauses->periods.size() == 2);
+  CHECK(marks.pauses->periods[0].begin == 3);
+  CHECK(marks.pauses->periods[1].end == 20);
+  CHECK(marks.acknowledged.value().failures == 14);
+  CHECK(marks.acknowledged->misses == 15);
+  const store::Marks old = store::parse_marks("\tcancelled 0.0@pause_end 13 13 inf 13");
+  CHECK(old.pauses.value().periods.at(0).end == store::kEndless);
   for (const char* text :
        {"", "\t\t", "\tcancelled 0.0@pause_end 13 13", "\tcancelled 0.0@paused 1 -1 x",
-        "\tcancelled 0.0@pause_end 13 13 soon", "\tcancelled 0.0@schedule x y",
+        "\tcancelled 0.0@pause_end 13 13 soon", "\tcancelled 0.0@pause_end 13 13 20 13 0 12", "\tcancelled 0.0@schedule x y",
         "\tcancelled 0.0@paused 1 99999999999999999999 due=1"}) {
     const store::Marks none = store::parse_marks(text);
-    CHECK_FALSE((none.schedule || none.paused || none.pause_end));
+    CHECK_FALSE((none.schedule || none.paused || none.pauses));
   }
 }
 

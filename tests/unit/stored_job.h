@@ -1,6 +1,6 @@
-// A model of what one server stores about a job without slots, for the tests of the due time. It
-// follows history.lua, occurrence.lua and marks.lua in store/lua/lib. Times are in seconds since
-// the epoch.
+// A model of what one server stores about a job without slots, for the tests of the due time.
+// e2e/stored_job_test.cpp compares it with the Lua scripts. It has no archives, so an occurrence
+// must not be started again after it has left the record. Times are in seconds since the epoch.
 #pragma once
 
 #include <fmt/format.h>
@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <list>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -22,14 +23,18 @@ struct StoredRun {
   std::int64_t start = 0;
   /// How far the clock of its host is ahead.
   std::int64_t skew = 0;
-  /// Empty for a run without --schedule.
+  /// Empty for a run with neither --schedule nor --once-for.
   std::string occurrence = {};
-  /// Empty for version 1.0.0.
+  /// Empty without --schedule, and for version 1.0.0.
   store::StartDetails details = {};
   /// When it ends or its lease expires.
   std::int64_t end = 0;
   /// `running` if its host dies.
   store::RunState result = store::RunState::success;
+  /// It is past --max-delay, and therefore never gets the lock.
+  bool is_late = false;
+  /// It uses version 1.0.0.
+  bool is_old = false;
 
   std::string id() const { return fmt::format("{:08x}", number); }
   std::string token() const { return fmt::format("{:0<32}.1@host:1:{}", id(), start + skew); }
@@ -40,99 +45,133 @@ class StoredJob {
   using RunPointer = std::shared_ptr<const StoredRun>;
   static constexpr std::int64_t kHistorySeconds = store::kHistoryTtl.ms() / 1000;
   static constexpr std::int64_t kRecordSeconds = 400LL * 86'400;
-  static constexpr std::size_t kRecordIds = 64;
+  static constexpr std::size_t kRecordLines = 64;
+  /// --attempts of all runs.
+  static constexpr std::uint32_t kAttempts = 3;
 
-  void acquire(const RunPointer& run) {
+  /// Returns whether `run` gets the lock. A refused run with --schedule may leave a mark.
+  bool acquire(const RunPointer& run) {
+    const std::int64_t now = run->start;
+    expire(now);
+    const bool is_paused = now < pause_end();
+    if (is_paused || holder_ || run->is_late || is_finished(run->occurrence)) {
+      refuse(*run, is_paused);
+      return false;
+    }
     holder_ = run;
-    counter_ = static_cast<std::uint64_t>(run->start) * 1000;
-    write(run->start, {run, false});
+    counter_ = std::max(counter_ + 1, static_cast<std::uint64_t>(now + run->skew) * 1000);
+    write(now, {run, Entry::State::running});
     history_.fence = counter_;
-  }
-
-  void release(const RunPointer& run) { write(run->end, {run, true}); }
-
-  /// A run with --schedule that does not get the lock. Returns whether it leaves a mark.
-  bool refuse(const StoredRun& run, bool is_paused) {
-    touch_record(run.start);
-    if (run.details.schedule.empty()) return false;
-    create_record(run.start);
-    const auto is_same = [&run](const store::StartDetails& other) {
-      return other.due == run.details.due && other.schedule == run.details.schedule &&
-             other.zone == run.details.zone;
-    };
-    const std::vector<Entry>& starts = starts_of(run.occurrence);
-    const auto has_details = [&](const Entry& entry) { return is_same(entry.run->details); };
-    if (!is_paused && std::ranges::any_of(starts, has_details)) return false;
-    std::optional<store::RefusedRun>& mark = is_paused ? marks_.paused : marks_.schedule;
-    if (mark && is_same(mark->details)) return true;
-    const bool continues = mark && mark->details.schedule == run.details.schedule &&
-                           mark->details.zone == run.details.zone;
-    const std::int64_t time = run.start + run.skew;
-    mark = {continues ? mark->first_time : time, time, run.details};
     return true;
   }
 
-  void mark_pause(const store::PauseEnd& pause) {
-    if (touch_record(pause.time)) marks_.pause_end = pause;
+  /// Records the result of `run`.
+  void release(const RunPointer& run) {
+    expire(run->end);
+    write(run->end, {run, Entry::State::ended});
   }
 
-  /// The additional mark of a pause by name.
-  void acknowledge(std::int64_t now) {
-    marks_.acknowledged = store::acknowledged_time(now, lock_value(now));
+  /// Releases the lock that `run` has just acquired, because the other servers have refused it.
+  void cancel(const RunPointer& run) {
+    holder_ = nullptr;
+    write(run->start, {run, Entry::State::cancelled});
   }
 
-  /// Sets the pause key, which expires at `end`.
-  void set_pause(std::int64_t end) { paused_until_ = end; }
+  /// Cancels the starts of the occurrence `id`, which must have some, as --forget does.
+  void forget(const std::string& id, std::int64_t now) {
+    Line& line = *std::ranges::find(lines_, id, &Line::id);
+    for (Entry& entry : line.starts) {
+      entry.start();
+      entry.cached->state = core::Start::State::cancelled;
+      entry.state = Entry::State::cancelled;
+    }
+    line.is_archived = false;
+    record_expiry_ = now + kRecordSeconds;
+  }
 
-  std::size_t start_count(const std::string& id) const { return starts_of(id).size(); }
-  bool is_done(const std::string& id) const {
-    return std::ranges::any_of(starts_of(id), &Entry::is_success);
+  /// Executes `command`, which must be a call of set_mark.lua.
+  void set_mark(const redis::Command& command, std::int64_t now) {
+    expire(now);
+    const auto arguments = command.end() - 3;
+    set_mark(arguments[0], arguments[1], arguments[2], now);
+  }
+
+  /// --pause until `end`, which may be store::kEndless. `glob` is empty for a pause by name.
+  void pause(const std::string& glob, std::int64_t now, std::int64_t end) {
+    end_pauses(glob, now, /*ends_all_globs=*/false);
+    pauses_[glob] = {now, end};
+    drop_ended_globs(now);
+  }
+
+  /// --resume. Returns whether it has ended a pause.
+  bool resume(const std::string& glob, std::int64_t now) {
+    if (!end_pauses(glob, now, /*ends_all_globs=*/!pauses_.contains(glob))) return false;
+    drop_ended_globs(now);
+    return true;
+  }
+
+  /// When the last pause ends or has ended; store::kEndless if only --resume ends it.
+  std::int64_t pause_end() const { return pauses_.empty() ? 0 : last_pause().end; }
+  Duration pause_left(std::int64_t now) const {
+    if (pause_end() == store::kEndless) return Duration::infinite();
+    return Duration::seconds(std::max<std::int64_t>(pause_end() - now, 0));
   }
   bool has_history(std::int64_t now) const { return now < history_.expiry; }
   bool has_record(std::int64_t now) const { return now < record_expiry_; }
 
-  /// What a listing reads.
+  /// What a listing reads, except for the last failure that the history has trimmed.
   job::JobCopy read(std::int64_t now) const {
     job::JobCopy copy = empty_copy();
-    copy.locks[0] = key_with(lock_value(now));
+    copy.locks[0] = key_with(holder_ && now < holder_->end ? holder_->token() : "");
     copy.locks[0].fence = counter_;
-    if (now < paused_until_) copy.pause = {{}, Duration::seconds(paused_until_ - now)};
+    if (now < pause_end())
+      copy.pause = {{.host = "host", .since = last_pause().begin}, pause_left(now)};
     if (has_history(now)) copy.history = read_history(now);
     if (!has_record(now)) return copy;
-    store::OccurrenceRecord record{.marks = marks_};
+    store::OccurrenceRecord record{.marks = parsed_marks_};
     for (const Line& line : lines_) {
+      if (line.starts.empty()) continue;
       store::StoredOccurrence& occurrence = record.occurrences.emplace_back();
       occurrence.id = line.id;
       for (const Entry& entry : line.starts) occurrence.starts.push_back(entry.start());
+      if (copy.occurrence_ids.empty()) copy.occurrence_ids[line.starts[0].run->id()] = line.id;
     }
     copy.starts = job::recent_starts(record);
-    copy.record.marks = marks_;
+    copy.record.marks = parsed_marks_;
     return copy;
   }
 
  private:
   struct Entry {
+    enum class State { running, ended, cancelled };
     RunPointer run;
-    bool has_ended = false;
+    State state = State::running;
     mutable std::optional<core::Start> cached = {};
 
-    bool is_success() const { return has_ended && run->result == store::RunState::success; }
+    bool has_ended() const { return state == State::ended; }
+    bool is_success() const { return has_ended() && run->result == store::RunState::success; }
     const core::Start& start() const {
       if (cached) return *cached;
       store::StartDetails details = run->details;
-      if (has_ended && !details.schedule.empty()) {
-        details.clock_offset = run->skew;
-        details.took_ms = (run->end - run->start) * 1000;
-      }
-      const char* const result = is_success() ? "success" : "failure:1";
-      const std::string text = fmt::format("\t{} {}", has_ended ? result : "running",
-                                           store::with_details(run->token(), details));
+      if (has_ended() && !details.schedule.empty()) details.clock_offset = run->skew;
+      if (has_ended() && !run->is_old) details.took_ms = (run->end - run->start) * 1000;
+      const char* name = state == State::running ? "running" : "cancelled";
+      if (has_ended()) name = is_success() ? "success" : "failure:1";
+      const std::string text =
+          fmt::format("\t{} {}", name, store::with_details(run->token(), details));
       return cached.emplace(store::parse_starts(text).value().front());
     }
   };
+  /// The line of the marks has no starts.
   struct Line {
     std::string id;
     std::vector<Entry> starts = {};
+    bool is_archived = false;
+  };
+  struct Mark {
+    std::string first;
+    std::string time;
+    std::string value;
   };
   struct History {
     std::int64_t created = 0;
@@ -141,54 +180,95 @@ class StoredJob {
     std::optional<std::int64_t> success = {};
     std::list<Entry> entries = {};
   };
+  using Period = store::PauseLog::Period;
 
-  std::string lock_value(std::int64_t now) const {
-    return holder_ && now < holder_->end ? holder_->token() : "";
+  /// Deletes the keys that have expired.
+  void expire(std::int64_t now) {
+    if (holder_ && now >= holder_->end) holder_ = nullptr;
+    if (!has_history(now)) history_ = {.created = now};
+    if (has_record(now)) return;
+    lines_.clear();
+    marks_.clear();
+    parsed_marks_ = {};
   }
 
   const std::vector<Entry>& starts_of(const std::string& id) const {
     static const std::vector<Entry> kNone;
-    // Older occurrences are not started again.
-    int compared = 0;
-    for (auto line = lines_.begin(); line != lines_.end() && compared < 4; ++line, ++compared) {
-      if (line->id == id) return line->starts;
+    for (const Line& line : lines_) {
+      if (line.id == id) return line.starts;
     }
     return kNone;
   }
 
-  /// Extends the expiry of the record. Returns whether it exists.
-  bool touch_record(std::int64_t now) {
-    if (!has_record(now)) return false;
-    record_expiry_ = now + kRecordSeconds;
-    return true;
+  bool is_finished(const std::string& id) const {
+    std::uint32_t count = 0;
+    for (const Entry& entry : starts_of(id)) {
+      if (entry.is_success()) return true;
+      if (entry.state != Entry::State::cancelled) ++count;
+    }
+    return count >= kAttempts;
   }
 
-  void create_record(std::int64_t now) {
-    if (!has_record(now)) {
-      lines_.clear();
-      marks_ = {};
+  void refuse(const StoredRun& run, bool is_paused) {
+    if (run.occurrence.empty()) return;
+    if (has_record(run.start)) record_expiry_ = run.start + kRecordSeconds;
+    if (run.details.schedule.empty()) return;
+    for (const Entry& entry : starts_of(run.occurrence)) {
+      const store::StartDetails& stored = entry.run->details;
+      if (!is_paused && stored.due == run.details.due && stored.schedule == run.details.schedule &&
+          stored.zone == run.details.zone)
+        return;
     }
+    set_mark(is_paused ? "paused" : "schedule", std::to_string(run.start + run.skew),
+             store::format_schedule(run.details), run.start);
+  }
+
+  void set_mark(const std::string& name, const std::string& time, const std::string& value,
+                std::int64_t now) {
+    const auto schedule_of = [](const std::string& text) {
+      return text.substr(0, text.rfind(";due=") + 1);
+    };
+    Mark& mark = marks_[name];
+    if (mark.value == value) return;
+    if (mark.value.empty() || schedule_of(mark.value) != schedule_of(value)) mark.first = time;
+    mark.time = time;
+    mark.value = value;
+    std::string text;
+    for (const auto& [its_name, each] : marks_)
+      text += fmt::format("\tcancelled 0.0@{} {} {} {}", its_name, each.first, each.time, each.value);
+    parsed_marks_ = store::parse_marks(text);
+    update_line(std::string(store::kMarksId), now);
+  }
+
+  /// Moves the line `id` to the front of the record, or adds it there.
+  Line& update_line(const std::string& id, std::int64_t now) {
     record_expiry_ = now + kRecordSeconds;
+    auto line = lines_.begin();
+    while (line != lines_.end() && line->id != id) ++line;
+    if (line == lines_.end()) return lines_.emplace_front(Line{id});
+    lines_.splice(lines_.begin(), lines_, line);
+    return *line;
   }
 
   void write(std::int64_t now, const Entry& entry) {
-    if (!has_history(now)) history_ = {.created = now};
+    const auto is_same_run = [&entry](const Entry& other) { return other.run == entry.run; };
     history_.expiry = now + kHistorySeconds;
     if (entry.is_success()) history_.success = now;
     std::list<Entry>& entries = history_.entries;
-    if (!entries.empty() && entries.front().run == entry.run) entries.pop_front();
-    entries.push_front(entry);
+    if (entry.state != Entry::State::running) std::erase_if(entries, is_same_run);
+    if (entry.state != Entry::State::cancelled) entries.push_front(entry);
     if (entries.size() > store::kMaxHistoryEntries) entries.pop_back();
 
-    const std::string& id = entry.run->occurrence;
-    if (id.empty()) return;
-    create_record(now);
-    if (starts_of(id).empty()) lines_.push_front({id});
-    lines_.splice(lines_.begin(), lines_, std::ranges::find(lines_, id, &Line::id));
-    std::vector<Entry>& starts = lines_.front().starts;
-    if (!starts.empty() && starts.front().run == entry.run) starts.erase(starts.begin());
-    starts.insert(starts.begin(), entry);
-    if (lines_.size() > kRecordIds) lines_.pop_back();
+    if (entry.run->occurrence.empty()) return;
+    Line& line = update_line(entry.run->occurrence, now);
+    line.is_archived = true;
+    std::erase_if(line.starts, is_same_run);
+    line.starts.insert(line.starts.begin(), entry);
+    // Of the lines beyond the limit, only those without a copy in an archive are kept.
+    auto last = lines_.end();
+    for (std::size_t count = lines_.size(); count > kRecordLines; --count) {
+      if ((--last)->is_archived) last = lines_.erase(last);
+    }
   }
 
   store::History read_history(std::int64_t now) const {
@@ -201,20 +281,50 @@ class StoredJob {
       store::HistoryEntry& stored = history.runs.emplace_back();
       stored = {.id = run.id(),
                 .origin = {.host = "host", .since = run.start + run.skew},
-                .age = Duration::seconds(now - (entry.has_ended ? run.end : run.start))};
-      if (!entry.has_ended) continue;
+                .age = Duration::seconds(now - (entry.has_ended() ? run.end : run.start))};
+      if (!entry.has_ended()) continue;
       stored.took = Duration::seconds(run.end - run.start);
       stored.state = run.result;
     }
     return history;
   }
 
+  const Period& last_pause() const {
+    return std::ranges::max_element(pauses_, {}, [](const auto& one) {
+             return one.second.end;
+           })->second;
+  }
+
+  /// Ends the pauses that `glob` selects. Returns whether there was one.
+  bool end_pauses(const std::string& glob, std::int64_t now, bool ends_all_globs) {
+    if (now >= pause_end()) pauses_.clear();
+    bool has_ended = false;
+    for (auto& [its_glob, pause] : pauses_) {
+      const bool is_selected =
+          glob.empty() || its_glob == glob || (ends_all_globs && !its_glob.empty());
+      if (!is_selected || pause.end <= now) continue;
+      pause.end = 0;
+      has_ended = true;
+    }
+    return has_ended;
+  }
+
+  /// The key lists the ended pauses of globs only while one of a glob remains.
+  void drop_ended_globs(std::int64_t now) {
+    const auto is_glob = [](const auto& one) { return !one.first.empty(); };
+    const auto remains = [&](const auto& one) { return is_glob(one) && one.second.end > now; };
+    if (std::ranges::none_of(pauses_, remains)) std::erase_if(pauses_, is_glob);
+  }
+
   RunPointer holder_;
   std::uint64_t counter_ = 0;
-  std::int64_t paused_until_ = 0;
+  /// By glob.
+  std::map<std::string, Period> pauses_;
   History history_;
   std::list<Line> lines_;
-  store::Marks marks_;
+  /// By name.
+  std::map<std::string, Mark> marks_;
+  store::Marks parsed_marks_;
   std::int64_t record_expiry_ = 0;
 };
 
