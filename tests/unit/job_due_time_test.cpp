@@ -275,6 +275,15 @@ TEST_CASE("a job whose runs are all refused is due from the first, also after --
   }
 }
 
+TEST_CASE("a time that was missed after --once-for stays due, however many failures follow") {
+  Nightly job = healthy();
+  StoredRun once = job.manual_run(night(0) + kHour, kMinute);
+  once.occurrence = "v1";
+  job.finish(once);
+  for (Time day = 2; day <= 20; ++day) job.fail(night(day));
+  CHECK(job.due(night(20) + kHour) == night(1));
+}
+
 TEST_CASE("a failure stays due after a change of the schedule") {
   Nightly job = healthy();
   job.fail(night(1));
@@ -527,6 +536,19 @@ TEST_CASE("a pause that only a minority has stored covers nothing") {
   CHECK(due({with, test::failed_copy(), without}) == night(2));
 }
 
+TEST_CASE("a start that is cancelled on a server without the pause does not make its time due") {
+  Nightly paused = healthy();
+  paused.pause(night(1) - kHour, night(1) + kHour);
+  paused.refuse(night(1));
+  Nightly stale = healthy();
+  const auto run = std::make_shared<StoredRun>(stale.run_at(night(1), kMinute));
+  REQUIRE(stale.server.acquire(run));
+  stale.server.cancel(run);
+  const Time now = night(1) + (2 * kHour);
+  const JobCopy with = paused.server.read(now);
+  CHECK(test::merged({with, with, stale.server.read(now)}, {}, now).schedule->due == night(2));
+}
+
 TEST_CASE("a job is behind from its due time on, even during a pause") {
   Nightly job = healthy();
   CHECK_FALSE(is_behind(job.at(night(1) - kMinute)));
@@ -737,9 +759,10 @@ TEST_CASE("extreme stored numbers do not overflow") {
                                             state, "", details, b, a, b))
                 .value()
                 .front());
-        copy.record.marks = store::parse_marks(fmt::format(
-            "\tcancelled 0.0@paused {0} {0} {1}\tcancelled 0.0@pause_end {0} {0} {2} {0} {2} {3} {2}",
-            a < 0 ? night(1) : a, details, b, a));
+        copy.record.marks =
+            store::parse_marks(fmt::format("\tcancelled 0.0@paused {0} {0} {1}\tcancelled "
+                                           "0.0@pause_end {0} {0} {2} {0} {2} {3} {2}",
+                                           a < 0 ? night(1) : a, details, b, a));
         const Job job = test::merged({copy}, {}, night(2));
         CHECK(job.schedule);
         state_of(job, kDefaultTolerance);
@@ -771,8 +794,8 @@ TEST_CASE("parse_marks reads each mark, and skips malformed and unknown ones") {
   CHECK(old.pauses.value().periods.at(0).end == store::kEndless);
   for (const char* text :
        {"", "\t\t", "\tcancelled 0.0@pause_end 13 13", "\tcancelled 0.0@paused 1 -1 x",
-        "\tcancelled 0.0@pause_end 13 13 soon", "\tcancelled 0.0@pause_end 13 13 20 13 0 12", "\tcancelled 0.0@schedule x y",
-        "\tcancelled 0.0@paused 1 99999999999999999999 due=1"}) {
+        "\tcancelled 0.0@pause_end 13 13 soon", "\tcancelled 0.0@pause_end 13 13 20 13 0 12",
+        "\tcancelled 0.0@schedule x y", "\tcancelled 0.0@paused 1 99999999999999999999 due=1"}) {
     const store::Marks none = store::parse_marks(text);
     CHECK_FALSE((none.schedule || none.paused || none.pauses));
   }

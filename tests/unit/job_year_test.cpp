@@ -1,28 +1,43 @@
-// Simulates a year of 30 jobs on 12 hosts, and compares what a monitor reports with what has
-// happened. The hosts use the real schedule code, and the monitor the real merge. The constants of
-// type Reason are all the permitted differences; the manual must list each.
+// Simulates a year of 30 jobs on 12 hosts, and compares what a monitor reports with the rules of
+// the manual (due_rules.h). The hosts use the program's schedule code, the operator its marks, and
+// the monitor its merge; only the servers are models (stored_job.h).
+//
+// The result may differ from the rules only in these cases, which redlock-run-limits(7) lists:
+//   (a) The schedule has changed, and no run has stored the new one yet.
+//   (b) The last success was a manual run, and has expired with the history.
+//   (c) No run has stored a schedule yet, or the record has expired.
+//   (d) A host with version 1.0.0 has set a pause, or only such hosts have started the job.
+//   (e) The schedule was changed back to an earlier one, and runs were refused around the change.
+//
+// Clocks differ by a few seconds, so the order of events that are closer than that is undecidable.
+// Such events do not occur: hosts start runs around second 0 of a minute, the operator acts at
+// second 30, and runs end at second 15 or 45, or a second after their start.
 #include <doctest/doctest.h>
 #include <fmt/format.h>
 
 #include <array>
-#include <cstdlib>
-#include <list>
+#include <deque>
 #include <map>
 #include <queue>
 #include <random>
+#include <set>
+#include <span>
 #include <string>
 #include <tuple>
 #include <vector>
 
 #include "job/job_state.h"
+#include "job/missed_times.h"
 #include "schedule/canonical_text.h"
 #include "schedule/cron.h"
 #include "schedule/occurrence.h"
 #include "support/seed.h"
 #include "support/test_size.h"
 #include "unit/civil_time.h"
-#include "unit/owed_times.h"
+#include "unit/cron_times.h"
+#include "unit/due_rules.h"
 #include "unit/stored_job.h"
+#include "unit/stored_pause.h"
 
 TEST_SUITE_BEGIN("job.year");
 
@@ -30,33 +45,20 @@ namespace redlock::job::simulated_year {
 namespace {
 
 using store::RunState;
-using test::OwedTimes;
+using test::DueRules;
+using test::PauseCommand;
 using test::StoredJob;
 using test::StoredRun;
-using Kind = OwedTimes::Kind;
-using Owed = OwedTimes::Owed;
 using Time = std::int64_t;
-using Reason = const char*;
-
-// False alarms.
-constexpr Reason kOldSchedule = "no run has stored the changed schedule yet";
-constexpr Reason kUnmarkedPause = "a pause has left no mark";
-constexpr Reason kExpiredSuccess = "the history with a manual success has expired";
-// Misses that are not reported, or one period later.
-constexpr Reason kUnknownSchedule = "the schedule was not stored at that time";
-constexpr Reason kBeforePause = "not started before a pause, or acknowledged by it";
-constexpr Reason kBeforeRefusal = "never started, and a pause has refused a later run";
-constexpr Reason kBeforeFirstRun = "never started, and no success has stored this schedule";
-constexpr Reason kExpiredRecord = "the record has expired";
 
 constexpr Time kMinute = 60;
 constexpr Time kHour = 60 * kMinute;
 constexpr Time kDay = 24 * kHour;
 constexpr Time kYear = 365 * kDay;
-constexpr Time kTolerance = kDefaultTolerance.ms() / 1000;
-constexpr Time kNever = OwedTimes::kNever;
+constexpr Time kTolerance = 15 * kMinute;
 constexpr Time kMaxSkew = 3;
-constexpr std::size_t kAttempts = 3;
+/// The operands of --pause and --resume. The empty one stands for the name of the job.
+constexpr std::array<const char*, 3> kGlobs = {"", "*", "j*"};
 
 struct JobSpec {
   const char* schedule;
@@ -65,6 +67,7 @@ struct JobSpec {
   const char* other_schedule;
   /// The longest normal run.
   Time took;
+  /// Each start is delayed by up to this, in whole minutes.
   Time random_delay = 0;
   /// If not 0, the hosts start the job at this interval, and so retry it.
   Time poll = 0;
@@ -78,27 +81,27 @@ constexpr const char* kNewYork = "America/New_York";
 constexpr const char* kSydney = "Australia/Sydney";
 
 constexpr std::array<JobSpec, 30> kJobs = {{
-    {"*/5 6-23 * * *", kBerlin, "*/10 8-18 * * *", kMinute},
-    {"*/10 * * * *", "UTC", "*/30 * * * *", 8 * kMinute},
-    {"*/15 9-17 * * 1-5", kNewYork, "0 9-17 * * 1-5", 2},
-    {"*/30 * * * *", "Australia/Lord_Howe", "15 * * * *", 25 * kMinute},
-    {"0 * * * *", kBerlin, "0 */4 * * *", 40 * kMinute, 10 * kMinute},
-    {"17 * * * *", "Asia/Kolkata", "47 * * * *", kMinute, 0, 0, true},
-    {"*/20 1-3 * * *", kNewYork, "0 1-3 * * *", 5 * kMinute},
-    {"0 */6 * * *", kSydney, "0 */2 * * *", kHour, 5 * kMinute},
+    {"*/5 1-3 * * 0", kBerlin, "*/10 8-10 * * 0,3", kMinute},
+    {"*/10 * 1 * *", "UTC", "*/30 * * * 0", 8 * kMinute},
+    {"*/15 9-17 * * 1", kNewYork, "0 9-17 * * 1-5", 2},
+    {"*/30 1-3 * * *", "Australia/Lord_Howe", "15 * * * 0", 25 * kMinute},
+    {"0 * * * 0,6", kBerlin, "0 */4 * * *", 40 * kMinute, 10 * kMinute},
+    {"17 */6 * * *", "Asia/Kolkata", "47 */6 * * *", kMinute, 0, 0, true},
+    {"*/20 1-3 * * 0,6", kNewYork, "0 1-3 * * *", 5 * kMinute},
+    {"0 */2 * * *", kSydney, "0 */6 * * *", kHour, 5 * kMinute},
     {"0 8,9,20 * * *", "Europe/London", "0 7 * * *", 45 * kMinute},
     {"30 2 * * *", kBerlin, "30 14 * * *", 3 * kHour},
-    {"30 2 * * *", kNewYork, "0 * * * *", 30 * kMinute, 10 * kMinute},
+    {"30 2 * * *", kNewYork, "0 */4 * * *", 30 * kMinute, 10 * kMinute},
     {"30 1 * * *", kNewYork, "30 1 * * 0", 1},
     {"0 0 * * *", "America/Santiago", "0 0,12 * * *", 6 * kHour, 10 * kMinute},
     {"0 2 * * *", kBerlin, "0 2 * * *", 20 * kMinute, 0, 0, false, kNewYork},
     {"0 3 * * *", "UTC", "0 5 * * *", 40 * kMinute, 0, 0, true},
-    {"0 4 * * *", kSydney, "0 16 * * *", kHour, 0, 30 * kMinute},
-    {"0 6 * * *", kBerlin, "0 6 * * 1-5", 10 * kMinute, 0, kHour, true},
+    {"0 4 * * *", kSydney, "0 16 * * *", kHour, 0, 3 * kHour},
+    {"0 6 * * *", kBerlin, "0 6 * * 1-5", 10 * kMinute, 0, 4 * kHour, true},
     {"0 22 * * *", "CET-1CEST,M3.5.0,M10.5.0/3", "0 23 * * *", 20 * kHour},
     {"0 7 * * 1-5", kBerlin, "0 7 * * *", 10 * kMinute, 10 * kMinute},
     {"30 18 * * 1-5", kNewYork, "30 6,18 * * 1-5", 2 * kHour},
-    {"0 9 * * 1,4", "Asia/Tokyo", "0 9 * * 2", kHour, 0, kHour},
+    {"0 9 * * 1,4", "Asia/Tokyo", "0 9 * * 2", kHour, 0, 6 * kHour},
     {"30 2 * * 0", kBerlin, "30 2 * * *", 8 * kHour},
     {"0 5 * * 6", kSydney, "0 5 * * 0", 2 * kDay, 10 * kMinute},
     {"0 1 1,15 * 5", "UTC", "0 1 * * 5", kHour},
@@ -136,26 +139,30 @@ struct Host {
 };
 using Hosts = std::array<Host, 12>;
 
-/// A command line with --schedule.
+/// A line of a crontab.
 class Plan {
  public:
-  Plan(const char* expression, const char* zone)
-      : cron_(schedule::parse_cron(expression).value()),
+  Plan(const char* expression, const char* zone, Time begin)
+      : times(expression, zone, begin),
+        cron_(schedule::parse_cron(expression).value()),
         text_(schedule::canonical_text(cron_)),
         zone_name_(zone),
         zone_(schedule::shared_zone(zone).value()) {}
 
-  /// For a start at `time`, by the host's clock.
-  const schedule::Occurrence& at(Time time) {
-    const Time ahead = time + schedule::kLookAheadSeconds;
+  /// Applies --schedule to `run`, as the program does.
+  void add_schedule(StoredRun& run) {
+    const Time ahead = run.start + run.skew + schedule::kLookAheadSeconds;
     if (ahead < last_.due || ahead >= last_.next_due)
-      last_ = schedule::current_occurrence(cron_, zone_, time);
-    return last_;
-  }
-  store::StartDetails details(Time time) {
-    return {text_, zone_name_, at(time).due, at(time).next_due};
+      last_ = schedule::current_occurrence(cron_, zone_, run.start + run.skew);
+    run.occurrence = last_.id;
+    run.details = {text_, zone_name_, last_.due, last_.next_due};
   }
   bool has_transition(Time from, Time until) const { return zone_(from) != zone_(until); }
+
+  /// When cron starts the job.
+  test::CronTimes times;
+  /// The time of the last run by an upgraded host.
+  Time last_time = 0;
 
  private:
   schedule::Expression cron_;
@@ -165,31 +172,39 @@ class Plan {
   schedule::Occurrence last_;
 };
 
-/// How often each outcome of a check has occurred.
+/// How often each kind of check has occurred.
 using Tally = std::map<std::string, int>;
 
 /// One job with its hosts, servers and operator.
 class World {
  public:
-  World(std::size_t index, const Hosts& hosts, Dice& dice, Tally& tally)
+  World(std::size_t index, const Hosts& hosts, Dice& dice, Tally& tally, Time begin)
       : spec_(kJobs.at(index)),
         dice_(dice),
         tally_(tally),
-        plans_{Plan(spec_.schedule, spec_.zone),
-               Plan(spec_.other_schedule, spec_.other_zone ? spec_.other_zone : spec_.zone)},
-        servers_(dice.one_in(3) ? 3 : 1) {
+        plans_{Plan(spec_.schedule, spec_.zone, begin),
+               Plan(spec_.other_schedule, spec_.other_zone ? spec_.other_zone : spec_.zone, begin)},
+        servers_(dice.one_in(3) ? 3 : 1),
+        earliest_time_(
+            std::min(plans_[0].times.last_until(begin), plans_[1].times.last_until(begin))),
+        now_(begin) {
     const auto first = static_cast<std::size_t>(dice.between(0, 11));
-    for (std::size_t i = 0; i <= index % 3; ++i) hosts_.push_back(hosts.at((first + i) % 12));
-    // A job that only version 1.0.0 runs is not monitored.
-    if (hosts_.size() == 1) hosts_.front().is_old = false;
+    has_old_hosts_ = dice.one_in(3);
+    for (std::size_t i = 0; i <= index % 3; ++i) {
+      hosts_.push_back(hosts.at((first + i) % 12));
+      hosts_.back().is_old = has_old_hosts_ && i == 1;
+    }
+    tell([this](DueRules& rules) {
+      rules.times = &plan().times;
+      rules.first_time = earliest_time_;
+    });
   }
 
   /// Runs until `end`, and for at least `min_times` scheduled times.
-  void run(Time begin, Time end, int min_times) {
-    now_ = begin;
-    plan_time(0);
-    if (spec_.poll != 0) add(begin - (begin % spec_.poll) + spec_.poll - kMaxSkew, Step::poll);
-    add_incident(begin + kMinute);
+  void run(Time end, int min_times) {
+    add_next_time();
+    if (spec_.poll != 0) add(now_ - (now_ % spec_.poll) + spec_.poll - kMaxSkew, Step::poll);
+    add_incident(now_ + kMinute);
     while (!has_failed_ && (now_ < end || time_count_ < min_times)) {
       const auto [time, step, argument] = steps_.top();
       steps_.pop();
@@ -201,33 +216,34 @@ class World {
  private:
   /// In the order in which they happen within a second.
   enum class Step { end, time, poll, start, incident, resume, check };
-  enum class Pause { name, pattern, old_version };
+  enum class Version { current, v1_1_0, v1_0_0 };
 
   void add(Time time, Step step, std::size_t argument = 0) { steps_.emplace(time, step, argument); }
 
   void perform(Step step, std::size_t argument) {
+    account_for_expiry();
     if (step == Step::end) end_run();
-    if (step == Step::time) reach_time(argument);
+    if (step == Step::time && argument == change_count_) reach_time();
     if (step == Step::poll) poll();
-    if (step == Step::start) start(hosts_[argument]);
+    if (step == Step::start) start_with_schedule(hosts_[argument]);
     if (step == Step::incident) cause_incident();
-    if (step == Step::resume && is_paused()) resume();
+    if (step == Step::resume) change_pause({kGlobs.at(argument), now_});
     if (step == Step::check) check();
   }
 
-  void note(const std::string& text) {
-    trace_.push_back(fmt::format("{}:{:02} {}", test::format_utc(now_), now_ % kMinute, text));
-    if (trace_.size() > 40) trace_.pop_front();
+  void note(std::string text) {
+    trace_.emplace_back(now_, std::move(text));
+    if (trace_.size() > 60) trace_.pop_front();
   }
 
-  bool is_paused() const { return now_ < paused_until_; }
+  Plan& plan() { return plans_.at(change_count_ % 2); }
+  bool is_paused() const { return now_ < servers_.front().pause_end(); }
+  /// Checks are frequent only around incidents, to save time.
   bool is_watched() const { return now_ < watched_until_; }
 
   /// The last of three servers misses requests at times.
-  template <class Write>
-  void write(const Write& apply) {
-    const std::size_t count = now_ < stale_until_ ? 2 : 3;
-    for (std::size_t i = 0; i < std::min(count, servers_.size()); ++i) apply(servers_[i]);
+  std::span<StoredJob> reachable_servers() {
+    return {servers_.data(), servers_.size() == 3 && now_ < stale_until_ ? 2 : servers_.size()};
   }
 
   Job read() const {
@@ -238,34 +254,23 @@ class World {
 
   // The hosts.
 
-  /// Both plans have their steps all the time, slightly before the earliest host.
-  void plan_time(std::size_t plan) {
-    if (std::exchange(has_step_.at(plan), true)) return;
-    add(plans_.at(plan).at(now_).next_due - schedule::kLookAheadSeconds, Step::time, plan);
+  /// The step precedes the start on the earliest host.
+  void add_next_time() {
+    add(plan().times.first_after(now_ + kMaxSkew) - kMaxSkew, Step::time, change_count_);
   }
 
-  void reach_time(std::size_t plan) {
-    has_step_.at(plan) = false;
-    if (plan != plan_ && plan != stored_plan_) return;
-    plan_time(plan);
-    const Time due = plans_.at(plan).at(now_).due;
-    const Time next = plans_.at(plan).at(now_).next_due;
-    if (plans_.at(plan).has_transition(due - kHour, next + kHour) ||
-        dice_.one_in(next - due < kDay ? 1000 : 10) || is_watched() ||
-        (owed_.size() > 0 && owed_.size() < 4)) {
-      add(due + kTolerance, Step::check);
-      add(due + kTolerance + 1, Step::check);
-      add(dice_.between(due, next), Step::check);
-    }
-    if (plan != plan_) return owed_.add_unless_owed(due, {next, Kind::documented, kOldSchedule});
+  void reach_time() {
+    const Time time = now_ + kMaxSkew;
+    const Time next = plan().times.first_after(time);
+    add_next_time();
     ++time_count_;
-    period_ = next - due;
-    if (!is_paused()) {
-      owe(due, {next});
-    } else if (!is_pause_marked_) {
-      owed_.add(due, {next, Kind::documented, kUnmarkedPause});
+    period_ = next - time;
+    if (is_watched() || dice_.one_in(period_ < kDay ? 200 : 20) ||
+        plan().has_transition(time - kHour, next + kHour)) {
+      add(time + kTolerance + dice_.between(0, 1), Step::check);
+      if (dice_.one_in(3)) add(dice_.between(time, next), Step::check);
     }
-    start_on_hosts(due);
+    start_on_hosts(time);
   }
 
   void poll() {
@@ -274,165 +279,87 @@ class World {
   }
 
   void start_on_hosts(Time time) {
-    for (std::size_t i = 0; i < hosts_.size(); ++i)
-      add(time - hosts_[i].skew + dice_.between(0, spec_.random_delay + 1), Step::start, i);
+    for (std::size_t i = 0; i < hosts_.size(); ++i) {
+      Time delay = kMinute * dice_.between(0, spec_.random_delay / kMinute);
+      if (now_ < late_until_) delay += kMinute * dice_.between(1, 30);
+      add(time - hosts_[i].skew + delay + dice_.between(0, 1), Step::start, i);
+    }
   }
 
-  void start(const Host& host) {
+  void start_with_schedule(const Host& host) {
     if (host.is_dead(now_) || now_ < stopped_until_) return;
-    forget_expired();
-    const schedule::Occurrence occurrence = plans_.at(plan_).at(now_ + host.skew);
-    StoredRun run{.start = now_, .skew = host.skew, .occurrence = occurrence.id};
-    if (!host.is_old) run.details = plans_.at(plan_).details(now_ + host.skew);
-    const bool is_done = servers_.front().is_done(occurrence.id);
-    if (!is_paused() && !running_ && !is_done &&
-        servers_.front().start_count(occurrence.id) < kAttempts) {
-      if (!host.is_old) store_plan(occurrence.due);
-      if (!has_success_schedule_)
-        owed_.add_unless_owed(occurrence.due,
-                              {occurrence.next_due, Kind::optional, kUnknownSchedule});
-      excuse_times_before(occurrence.due);
-      return begin_run(std::move(run), host, occurrence);
-    }
-    bool has_mark = false;
-    write([&](StoredJob& server) {
-      const bool is_marked = server.refuse(run, is_paused());
-      if (&server == &servers_.front()) has_mark = is_marked;
-    });
-    if (has_mark) {
-      const bool is_started = servers_.front().start_count(occurrence.id) > 0;
-      const Time from = is_started ? occurrence.due : std::max(now_, occurrence.due + 1);
-      store_plan(from);
-      excuse_times_before(from);
-    }
-    // After a change of the zone, the ID may be that of an earlier time.
-    if (is_done) owed_.succeed(occurrence.due);
-    if (is_paused()) excuse_refusal(occurrence.due, has_mark);
+    StoredRun run{.start = now_, .skew = host.skew, .is_late = now_ < late_until_};
+    plan().add_schedule(run);
+    const Time time = plan().times.last_until(now_ + kMaxSkew);
+    // Cron does not start a job with a wildcard for the times that a transition skips. A late start
+    // would belong to them, and so to no scheduled time.
+    if (run.details.due != time && plan().has_transition(time, now_ + kMaxSkew)) return;
+    run.is_old = host.is_old;
+    if (host.is_old) run.details = {};
+    const bool has_started = start(std::move(run), host);
+    if (has_started) started_times_.insert(time);
+    if (has_started && !host.is_old)
+      tell([time](DueRules& rules) { rules.lock_holder->time = time; });
+    if (!host.is_old) account_for_stored_schedule(time, has_started);
   }
 
-  void begin_run(StoredRun run, const Host& host, const schedule::Occurrence& occurrence) {
+  /// Returns whether the run has got the lock.
+  bool start(StoredRun run, const Host& host) {
     run.number = ++run_count_;
-    run.end = now_ + dice_.between(1, spec_.took) + std::exchange(hang_, 0);
+    const Time took = dice_.between(1, spec_.took) + hang_;
+    run.end = took < 20 ? now_ + 1 : now_ + took - ((now_ + took) % 30) + 45;
     if (spec_.always_fails || now_ < failing_until_ || dice_.one_in(100))
       run.result = RunState::failure;
-    if (run.end > host.next_death(now_) || std::exchange(crashes_, false)) {
-      run.end = std::min(run.end, host.next_death(now_));
-      run.result = RunState::running;
+    if (run.end > host.next_death(now_) || crashes_) run.result = RunState::running;
+
+    const auto stored = std::make_shared<const StoredRun>(std::move(run));
+    std::vector<StoredJob*> granting;
+    for (StoredJob& server : reachable_servers()) {
+      if (server.acquire(stored)) granting.push_back(&server);
     }
-    if (is_watched() || period_ >= kHour) {
-      note(fmt::format("start '{}' of {} s, result {}, old {}", run.occurrence, run.end - now_,
-                       static_cast<int>(run.result), host.is_old));
+    if (granting.size() <= servers_.size() / 2) {
+      for (StoredJob* server : granting) server->cancel(stored);
+      if (is_watched()) note(fmt::format("refused '{}', old {}", stored->occurrence, host.is_old));
+      return false;
     }
-    if (run.details.schedule.empty() && !run.occurrence.empty()) ++old_starts_;
-    running_ = std::make_shared<const StoredRun>(std::move(run));
-    running_for_ = occurrence;
-    write([this](StoredJob& server) { server.acquire(running_); });
-    add(running_->end, Step::end);
-    if (is_watched()) add(dice_.between(now_, running_->end), Step::check);
+    if (is_watched() || period_ >= kDay || stored->result != RunState::success) {
+      note(fmt::format("start '{}' of {} s, result {}, old {}", stored->occurrence,
+                       stored->end - now_, static_cast<int>(stored->result), stored->is_old));
+    }
+    hang_ = 0;
+    crashes_ = false;
+    running_ = stored;
+    granting_ = std::move(granting);
+    last_start_ = now_ + kMaxSkew;
+    const DueRules::Run holder{.start = last_start_, .has_occurrence = !stored->occurrence.empty()};
+    tell([&holder](DueRules& rules) { rules.lock_holder = holder; });
+    add(stored->end, Step::end);
+    if (is_watched() && dice_.one_in(2)) add(dice_.between(now_, stored->end), Step::check);
+    return true;
   }
 
   void end_run() {
     const StoredJob::RunPointer run = std::exchange(running_, nullptr);
-    if (run->result != RunState::running) write([&](StoredJob& server) { server.release(run); });
-    if (is_watched()) add(now_, Step::check);
-    if (run->result == RunState::success) {
-      owed_.succeed(std::max(now_, running_for_.due));
-      is_success_manual_ = run->occurrence.empty();
-      if (!is_success_manual_) has_success_schedule_ = !run->details.schedule.empty();
-      has_lost_success_ = false;
-    } else if (!run->occurrence.empty()) {
-      Owed owed{.next = running_for_.next_due, .has_failed = true};
-      // The record has no end for a host that has died, or for version 1.0.0.
-      const bool has_end = run->result != RunState::running && !run->details.schedule.empty();
-      // Only the skew can make a later run appear to be acknowledged.
-      if (run->start >= acknowledged_at_ &&
-          acknowledged_at_ + kMaxSkew >= (has_end ? run->end : run->start))
-        owed = {owed.next, Kind::optional, kBeforePause};
-      owe(running_for_.due, owed);
+    for (StoredJob& server : reachable_servers()) {
+      if (run->result != RunState::running && std::ranges::count(granting_, &server) > 0)
+        server.release(run);
     }
-  }
-
-  // The oracle.
-
-  void owe(Time time, Owed owed) {
-    if (time < stored_from_) {
-      owed = {owed.next, Kind::optional, kUnknownSchedule, owed.has_failed};
-    }
-    owed_.add(time, owed);
-  }
-
-  template <class Predicate>
-  void make_optional(Reason reason, const Predicate& applies) {
-    owed_.update([&](Time time, Owed& owed) {
-      if (owed.kind == Kind::required && applies(time, owed))
-        owed = {owed.next, Kind::optional, reason, owed.has_failed};
-      return true;
+    const bool is_success = run->result == RunState::success;
+    const bool has_occurrence = !run->occurrence.empty();
+    tell([&](DueRules& rules) {
+      const DueRules::Run holder = std::exchange(rules.lock_holder, std::nullopt).value();
+      if (is_success) rules.last_success = std::max(now_, holder.start);
+      if (is_success && has_occurrence) rules.failures.clear();
+      if (!is_success && has_occurrence) rules.failures.push_back(holder);
     });
-  }
-
-  /// A run for `due` has stored the current schedule.
-  void store_plan(Time due) {
-    old_starts_ = 0;
-    if (stored_from_ != kNever) return;
-    note("schedule stored");
-    stored_plan_ = plan_;
-    stored_from_ = due;
-    // Version 1.0.0 does not store for which time a run has failed, so the new schedule decides.
-    std::vector<Time> failures;
-    owed_.update([&](Time time, Owed& owed) {
-      if (owed.has_failed) failures.push_back(time);
-      if (time < due) owed.next = std::min(owed.next, due);
-      if (time >= std::max(due, changed_at_) && owed.reason == kUnknownSchedule)
-        owed.kind = Kind::required;
-      return owed.reason != kOldSchedule;
-    });
-    for (const Time time : failures) {
-      const schedule::Occurrence& occurrence = plans_.at(plan_).at(time);
-      owed_.add_unless_owed(occurrence.due,
-                            {occurrence.next_due, Kind::optional, kUnknownSchedule});
-    }
-  }
-
-  void excuse_times_before(Time first_run) {
-    make_optional(kBeforeFirstRun, [&](Time time, const Owed& owed) {
-      return !has_success_schedule_ && time < first_run && !owed.has_failed;
-    });
-  }
-
-  void lose_plan(Reason reason) {
-    stored_from_ = kNever;
-    make_optional(reason, [](Time, const Owed&) { return true; });
-  }
-
-  void forget_expired() {
-    const StoredJob& server = servers_.front();
-    if (is_success_manual_ && !server.has_history(now_)) has_lost_success_ = true;
-    if (stored_from_ == kNever) return;
-    if (!server.has_record(now_)) lose_plan(kExpiredRecord);
-    if (old_starts_ >= StoredJob::kRecordIds) lose_plan(kUnknownSchedule);
-  }
-
-  void excuse_refusal(Time due, bool has_mark) {
-    if (has_mark)
-      make_optional(kBeforeRefusal, [](Time, const Owed& owed) { return !owed.has_failed; });
-    owed_.update([&](Time time, Owed& owed) {
-      if (has_mark && owed.reason == kUnmarkedPause) return false;
-      if (time != due || servers_.front().start_count(plans_.at(plan_).at(due).id) > 0) return true;
-      if (time + kTolerance < paused_at_) return true;
-      owed = {owed.next, Kind::documented, kUnmarkedPause};
-      return !has_mark && !is_pause_marked_;
-    });
-  }
-
-  /// When the run that holds the lock has started; its scheduled time if it was early.
-  std::optional<Time> running_since() const {
-    if (!running_) return std::nullopt;
-    return running_->occurrence.empty() ? running_->start - kMaxSkew : running_for_.due;
+    if (is_success && has_occurrence) recorded_success_ = truth_.last_success;
+    if (has_occurrence) starts_since_success_ = is_success ? 0 : starts_since_success_ + 1;
+    if (is_success && !run->details.schedule.empty()) has_refusal_ = false;
+    if (is_watched() && !is_success) add(now_, Step::check);
   }
 
   // The operator.
 
-  /// The operator acts in the middle of a minute, so that the skew cannot reverse an order.
   void add_incident(Time time) { add(time - (time % kMinute) + kMinute + 30, Step::incident); }
 
   Time some_periods(Time count) {
@@ -441,137 +368,240 @@ class World {
 
   void cause_incident() {
     const Time span = some_periods(4);
-    const Time choice = dice_.between(0, 13);
+    const Time choice = dice_.between(0, 17);
     note(fmt::format("incident {} of {} s", choice, span));
-    watched_until_ = now_ + span + (3 * period_) + kTolerance;
-    forget_expired();
+    watched_until_ = now_ + std::min(span + (3 * period_), 40 * period_) + kTolerance;
     if (choice <= 1) stopped_until_ = now_ + span;
     if (choice == 2) failing_until_ = now_ + (dice_.one_in(8) ? 80 * period_ : span);
     if (choice == 3) hang_ = std::min(span, 30 * kDay);
     if (choice == 4) crashes_ = true;
     if (choice == 5) stale_until_ = now_ + (span * dice_.between(1, 10));
-    if (choice == 6) change_schedule();
-    if (choice == 7 || choice == 8) start_manually();
-    if (choice == 9) pause(Pause::name, span);
-    if (choice == 10) pause(Pause::old_version, span);
-    if (choice == 11) pause(Pause::pattern, span);
-    if (choice >= 12) pause(Pause::pattern, kMinute * dice_.between(1, 30));
-    Time next = now_ + some_periods(3);
-    if (dice_.one_in(4)) next += dice_.between(0, test::full_or_quick(60 * kDay, period_));
+    if (choice == 6) late_until_ = now_ + (span * dice_.between(1, 3));
+    if (choice == 7) change_schedule();
+    if (choice == 8) start_with_schedule(hosts_.front());
+    if (choice == 9 || choice == 10) start_without_schedule("");
+    if (choice == 11) start_without_schedule(fmt::format("v{}", run_count_));
+    if (choice == 12 || choice == 13) pause(0, span);
+    if (choice >= 14) pause(dice_.one_in(3) ? 2 : 1, span);
+    add(now_, Step::check);
+    Time next = now_ + some_periods(dice_.one_in(2) ? 1 : 3);
+    if (dice_.one_in(period_ < kDay ? 8 : 12))
+      next += dice_.between(0, test::full_or_quick(60 * kDay, period_));
     // Shortly before or after a scheduled time, more can go wrong.
     if (dice_.one_in(3)) {
-      const Time due = plans_.at(plan_).at(next).next_due;
-      next = std::max(now_, due + dice_.between(-spec_.took, spec_.took + kTolerance));
+      const Time time = plan().times.first_after(next);
+      next = std::max(now_, time + dice_.between(-spec_.took, spec_.took + kTolerance));
     }
     add_incident(next);
   }
 
+  /// Often a late run follows at once, which stores the schedule but starts nothing.
   void change_schedule() {
-    if (stored_from_ == kNever || running_) return;
-    plan_ = 1 - plan_;
-    changed_at_ = now_;
-    has_success_schedule_ = false;
-    plan_time(plan_);
-    lose_plan(kUnknownSchedule);
+    if (!is_schedule_stored_) return;
+    ++change_count_;
+    add_next_time();
+    is_schedule_stored_ = false;
+    tell([this](DueRules& rules) { rules.times = &plan().times; });
+    if (dice_.one_in(3)) late_until_ = now_ + some_periods(8);
   }
 
-  /// With the command line of the crontab, or without --schedule.
-  void start_manually() {
+  /// `once_for` is empty for a run without an occurrence.
+  void start_without_schedule(std::string once_for) {
     const Host& host = hosts_.front();
-    if (dice_.one_in(3)) return start(host);
-    if (!running_ && !is_paused() && !host.is_dead(now_))
-      begin_run({.start = now_, .skew = host.skew}, host, {});
+    if (!host.is_dead(now_))
+      start({.start = now_, .skew = host.skew, .occurrence = std::move(once_for)}, host);
   }
 
-  void pause(Pause kind, Time span) {
-    if (is_paused()) return;
-    pause_ = kind;
-    paused_at_ = now_;
-    set_pause(now_ + span);
-    if (kind == Pause::name && is_pause_marked_) acknowledge();
-    if (dice_.one_in(2)) add(now_ + (kMinute * dice_.between(0, span / kMinute)), Step::resume);
-  }
-
-  void resume() {
-    note("resume");
-    set_pause(now_);
-  }
-
-  /// As in admin/pause.cpp.
-  void set_pause(Time end) {
-    is_pause_marked_ = servers_.front().has_record(now_) &&
-                       (pause_ == Pause::name || (pause_ == Pause::pattern && !is_behind(read())));
-    note(fmt::format("pause {}, marked {}", static_cast<int>(pause_), is_pause_marked_));
-    if (pause_ == Pause::pattern && !is_paused()) {
-      // This does not depend on is_behind(), which is under test.
-      const bool is_due = owed_.report(Kind::required, running_since()).after < now_;
-      make_optional(kBeforePause,
-                    [is_due](Time, const Owed& owed) { return !is_due && !owed.has_failed; });
+  /// `glob` is an index of kGlobs. One version sets and ends all pauses that overlap.
+  void pause(std::size_t glob, Time span) {
+    if (!is_paused()) {
+      pause_version_ = Version::current;
+      // A pause without a mark that closely follows another looks like a wrong clock.
+      const bool follows_pause =
+          !truth_.pauses.empty() && now_ <= truth_.pauses.rbegin()->second + kMaxEarlySeconds;
+      if (has_old_hosts_ && glob == 0 && !follows_pause && dice_.one_in(2))
+        pause_version_ = running_ || dice_.one_in(2) ? Version::v1_0_0 : Version::v1_1_0;
+    } else if (pause_version_ != Version::current) {
+      return;
     }
-    if (pause_ == Pause::name && is_pause_marked_)
-      owed_.update([](Time, const Owed& owed) { return owed.has_failed; });
-    paused_until_ = end;
-    write([&](StoredJob& server) {
-      server.set_pause(end);
-      if (is_pause_marked_) server.mark_pause({now_, end});
-    });
-    add(end, Step::check);
+    if (dice_.one_in(3)) span = kMinute * dice_.between(1, 30);
+    const bool is_endless = dice_.one_in(6);
+    change_pause({kGlobs.at(glob), now_, is_endless ? store::kEndless : now_ + span});
+    // Some of these find that the pause has expired, and then end that of another pattern.
+    if (is_endless || dice_.one_in(2))
+      add(now_ + (kMinute * dice_.between(0, span * 5 / 4 / kMinute)), Step::resume, glob);
   }
 
-  void acknowledge() {
-    // The skew hides whether a failure at about this time has come first.
-    const auto is_recent = [](const Run& run) { return run.age.ms() <= kMaxSkew * 1000; };
-    const bool is_unclear = running_ || std::ranges::any_of(read().history.runs, is_recent);
-    make_optional(kBeforePause, [](Time, const Owed&) { return true; });
-    owed_.update([is_unclear](Time, const Owed&) { return is_unclear; });
-    acknowledged_at_ = now_;
-    write([this](StoredJob& server) { server.acknowledge(now_); });
+  void change_pause(const PauseCommand& command) {
+    const bool was_paused = is_paused();
+    const bool has_record = servers_.front().has_record(now_);
+    const admin::PauseTarget target = command.target(read());
+    for (StoredJob& server : reachable_servers()) {
+      if (pause_version_ == Version::current) {
+        command.execute(server, target);
+      } else if (pause_version_ == Version::v1_1_0 && has_record) {
+        command.execute_in_1_1_0(server);
+      } else {
+        command.change_key(server);
+      }
+    }
+    if (!was_paused && !is_paused()) return;
+    note(fmt::format("{} '{}', version {}, {} left", command.resumes() ? "resume" : "pause",
+                     command.glob, static_cast<int>(pause_version_),
+                     servers_.front().pause_left(now_).ms() / 1000));
+    if (!was_paused) paused_since_ = now_;
+    account_for_pause(command, has_record && pause_version_ != Version::v1_0_0);
+    if (servers_.front().pause_end() != store::kEndless) add(pause_end(), Step::check);
+  }
+
+  // The oracles.
+
+  template <class Event>
+  void tell(const Event& event) {
+    for (DueRules* rules : {&truth_, &strictest_, &most_lenient_}) event(*rules);
+  }
+
+  /// An endless pause has lasted until now.
+  Time pause_end() const {
+    const Time end = servers_.front().pause_end();
+    return end == store::kEndless ? now_ : std::max(end, now_);
+  }
+
+  /// Tells the oracles of a change of the pause. Without `has_mark`, case (c) or (d) applies.
+  void account_for_pause(const PauseCommand& command, bool has_mark) {
+    truth_.pauses[paused_since_] = most_lenient_.pauses[paused_since_] = pause_end();
+    is_pause_marked_ = has_mark;
+    if (has_mark) strictest_.pauses[paused_since_] = pause_end();
+    if (!has_mark || pause_version_ != Version::current)
+      most_lenient_.acknowledged = last_old_pause_ = now_;
+    if (!command.glob.empty() || command.resumes()) return;
+    // Only a time that is due is acknowledged. Cases (a) to (e) can change whether there is one.
+    const bool may_be_due = !is_schedule_stored_ || strictest_.due() <= now_;
+    const bool must_be_due = is_schedule_stored_ && most_lenient_.due() <= now_;
+    const bool is_old = pause_version_ != Version::current;
+    if (truth_.due() <= now_) truth_.acknowledge(now_);
+    if (may_be_due || is_old) most_lenient_.acknowledge(now_);
+    if (has_mark && (must_be_due || is_old)) strictest_.acknowledge(now_);
+  }
+
+  /// Tells the oracles that a run for `time` has stored the current schedule.
+  void account_for_stored_schedule(Time time, bool has_started) {
+    // Case (d): a pause without a mark is known up to the last run that it has refused.
+    if (is_paused() && !is_pause_marked_ && time >= paused_since_)
+      strictest_.pauses[paused_since_] = time;
+    // Case (a): a refused run writes nothing if another has had the same schedule and time.
+    const bool is_repeat = std::exchange(plan().last_time, time) == time && !has_started;
+    if (!is_repeat && !std::exchange(is_schedule_stored_, true)) {
+      note("schedule stored");
+      const Time first = has_started ? time : plan().times.first_after(time);
+      tell([first](DueRules& rules) { rules.first_time = first; });
+    }
+    // Case (e).
+    if (!has_started) has_refusal_ = true;
+    if (has_refusal_ && change_count_ > 1) strictest_.first_time = earliest_time_;
+  }
+
+  void account_for_expiry() {
+    const StoredJob& server = servers_.front();
+    if (server.pause_end() == store::kEndless) {
+      truth_.pauses[paused_since_] = most_lenient_.pauses[paused_since_] = now_;
+      if (is_pause_marked_) strictest_.pauses[paused_since_] = now_;
+    }
+    // Case (b).
+    if (!server.has_history(now_)) strictest_.last_success = recorded_success_;
+    if (server.has_record(now_)) return;
+    // Case (c): the job is new again.
+    is_schedule_stored_ = is_pause_marked_ = false;
+    recorded_success_ = 0;
+    most_lenient_.failures.clear();
+    strictest_.acknowledged = 0;
+    strictest_.pauses.clear();
   }
 
   // The monitor.
 
   void check() {
-    forget_expired();
+    // Cases (a) and (c).
+    if (!is_schedule_stored_) {
+      ++tally_["schedule not stored"];
+      return;
+    }
     const Job job = read();
-    const Answer answer = is_overdue(job, kDefaultTolerance);
-    const JobState state = state_of(job, kDefaultTolerance);
-    const std::string outcome = judge(answer == Answer::yes);
-    ++tally_[outcome];
-    const bool is_bad = state == JobState::missed || state == JobState::failed;
-    const bool is_state_right = (state == JobState::paused) == is_paused() &&
-                                (answer == Answer::yes ? is_bad : state != JobState::missed);
-    if (!outcome.starts_with("WRONG") && answer != Answer::unknown && is_state_right) return;
+    std::string fault = job.schedule ? find_wrong_due_time(job) : "no schedule";
+    if (fault.empty() && dice_.one_in(4)) fault = find_wrong_listing(job);
+    if (fault.empty()) return;
     has_failed_ = true;
-    note(fmt::format("{}: state {}, due {}, first missed {}", outcome, name_of(state),
-                     test::format_utc(job.schedule ? job.schedule->due : 0),
-                     test::format_utc(owed_.first_missed() % kNever)));
-    std::string text = fmt::format("'{}' or '{}' in {}, now plan {}, on {} servers", spec_.schedule,
-                                   spec_.other_schedule, spec_.zone, plan_, servers_.size());
-    for (const std::string& line : trace_) text += "\n" + line;
+    note(fault);
+    std::string text =
+        fmt::format("'{}' or '{}' in {}, now plan {}, on {} servers", spec_.schedule,
+                    spec_.other_schedule, spec_.zone, change_count_ % 2, servers_.size());
+    for (const auto& [time, line] : trace_)
+      text += fmt::format("\n{}:{:02} {}", test::format_utc(time), time % kMinute, line);
     FAIL_CHECK(text);
   }
 
-  std::string judge(bool is_reported) const {
-    if (is_paused()) return is_reported ? "WRONG: alarm during a pause" : "paused";
-    const auto is_due = [this](Kind kind) {
-      return owed_.report(kind, running_since()).after + kTolerance < now_;
-    };
-    const auto reason = [this](Kind kind) { return owed_.report(kind, {}).cause.reason; };
-    if (!is_reported) {
-      if (is_due(Kind::required)) return "WRONG: no alarm";
-      if (is_due(Kind::optional)) return fmt::format("no alarm: {}", reason(Kind::optional));
-      return running_ ? "running" : "fine";
+  /// Describes the fault; empty if there is none.
+  std::string find_wrong_due_time(const Job& job) {
+    const Time expected = truth_.due();
+    const Time earliest = std::min(expected, strictest_.due());
+    const Time latest = std::max(expected, most_lenient_.due());
+    const Time due = job.schedule->due;
+    const bool is_alarm = due + kTolerance < now_;
+    const char* const activity = is_paused() ? "paused" : (running_ ? "running" : "idle");
+    ++tally_[fmt::format("{}, {}", activity, is_alarm ? "overdue" : "not overdue")];
+    if (is_alarm != (expected + kTolerance < now_)) ++tally_["excused by cases (b) to (e)"];
+    // Many failures displace the first from the record. The alarm then names another time.
+    const bool is_displaced = starts_since_success_ >= StoredJob::kRecordLines / 2 && is_alarm &&
+                              expected + kTolerance < now_;
+    if ((due < earliest || due > latest) && !is_displaced) {
+      return fmt::format("due at {}, but expected {} (from {} to {})", test::format_utc(due),
+                         test::format_utc(expected), test::format_utc(earliest),
+                         test::format_utc(latest));
     }
-    if (is_due(Kind::required) || is_due(Kind::optional))
-      return running_ ? "alarm while running" : "alarm";
-    // A run from before a pause gets no extra period for a time that it has displaced.
-    if (running_ && running_->start < paused_until_ && running_for_.due < owed_.first_missed() &&
-        owed_.first_missed() + kTolerance < now_)
-      return "alarm while running";
-    if (owed_.report(Kind::documented, {}).after + kTolerance < now_)
-      return fmt::format("false alarm: {}", reason(Kind::documented));
-    if (has_lost_success_) return fmt::format("false alarm: {}", kExpiredSuccess);
-    return "WRONG: false alarm";
+    if (is_overdue(job, kDefaultTolerance) != (is_alarm ? Answer::yes : Answer::no))
+      return "the answer of --overdue does not follow from the due time";
+    const JobState state = state_of(job, kDefaultTolerance);
+    const bool is_bad = state == JobState::missed || state == JobState::failed;
+    const bool fits =
+        is_paused() ? state == JobState::paused : (is_alarm ? is_bad : state != JobState::missed);
+    return fits ? "" : fmt::format("the state is {}", name_of(state));
+  }
+
+  /// The mark lists only the last 32 pauses. Returns when they begin, or 0 if there are no others.
+  Time oldest_logged_pause() const {
+    return truth_.pauses.size() <= 32 ? 0 : std::prev(truth_.pauses.end(), 32)->first;
+  }
+
+  /// As find_wrong_due_time(), for the missed and skipped times.
+  std::string find_wrong_listing(const Job& job) {
+    test::CronTimes& times = plan().times;
+    const Time latest = times.last_until(now_);
+    // A listing does not know of a change of the schedule that is more than ten starts ago.
+    const Time checked_from = std::max(truth_.first_time, oldest_logged_pause());
+    bool is_latest_skipped = false;
+    for (const MissedTimes& gap : missed_times(job, kDefaultTolerance)) {
+      ++tally_[gap.is_paused ? "listed as skipped" : "listed as missed"];
+      if (gap.is_paused && gap.last == latest) is_latest_skipped = true;
+      Time count = 0;
+      for (Time time = times.first_after(gap.first - 1); time <= gap.last;
+           time = times.first_after(time)) {
+        ++count;
+        if (time < checked_from) continue;
+        // A pause without a mark may be known only in part, or excuse an earlier time.
+        const bool is_right = gap.is_paused ? truth_.is_paused(time) || time < last_old_pause_
+                                            : !strictest_.is_paused(time);
+        if (is_right && !started_times_.contains(time)) continue;
+        return fmt::format("{} is listed as {}{}", test::format_utc(time),
+                           gap.is_paused ? "skipped" : "missed", is_right ? ", but was run" : "");
+      }
+      if (count != gap.count) return "wrong count of times from " + test::format_utc(gap.first);
+    }
+    const Time unlisted_until =
+        std::max({last_start_, truth_.last_success, truth_.first_time - 1, last_old_pause_});
+    if (strictest_.is_paused(latest) && latest > unlisted_until && !is_latest_skipped &&
+        job.last_run() != nullptr)
+      return test::format_utc(latest) + " is not listed as skipped";
+    return "";
   }
 
   const JobSpec& spec_;
@@ -581,66 +611,75 @@ class World {
   std::array<Plan, 2> plans_;
   std::vector<StoredJob> servers_;
   std::vector<Host> hosts_;
+  bool has_old_hosts_ = false;
   using Entry = std::tuple<Time, Step, std::size_t>;
   std::priority_queue<Entry, std::vector<Entry>, std::greater<>> steps_;
-  std::list<std::string> trace_;
+  std::deque<std::pair<Time, std::string>> trace_;
   bool has_failed_ = false;
 
-  Time now_ = 0;
+  /// No run is for an earlier time.
+  const Time earliest_time_;
+  Time now_;
   Time period_ = kHour;
   int time_count_ = 0;
   std::uint32_t run_count_ = 0;
-  std::size_t plan_ = 0;
-  std::array<bool, 2> has_step_ = {};
+  /// How often the schedule has changed.
+  std::size_t change_count_ = 0;
   StoredJob::RunPointer running_;
-  /// The occurrence of the latest run; empty if it had no --schedule.
-  schedule::Occurrence running_for_;
+  /// The servers that have given it the lock.
+  std::vector<StoredJob*> granting_;
 
-  Time changed_at_ = 0;
   Time watched_until_ = 0;
   Time stopped_until_ = 0;
   Time failing_until_ = 0;
+  /// Until then, runs start late and --max-delay refuses them.
+  Time late_until_ = 0;
   Time stale_until_ = 0;
   Time hang_ = 0;
   bool crashes_ = false;
-  Pause pause_ = Pause::name;
-  Time paused_at_ = 0;
-  Time paused_until_ = 0;
-  Time acknowledged_at_ = 0;
-  bool is_pause_marked_ = false;
+  Version pause_version_ = Version::current;
+  Time paused_since_ = 0;
 
-  OwedTimes owed_;
-  /// The plan that the servers know, and the first time for which they have known the current one.
-  std::size_t stored_plan_ = 0;
-  Time stored_from_ = kNever;
-  /// The starts by version 1.0.0 since the schedule was last stored.
-  std::size_t old_starts_ = 0;
-  bool is_success_manual_ = false;
-  bool has_success_schedule_ = false;
-  bool has_lost_success_ = false;
+  /// The other two differ from `truth_` only in cases (b) to (e), and bound the permitted results.
+  DueRules truth_;
+  DueRules strictest_;
+  DueRules most_lenient_;
+  bool is_schedule_stored_ = false;
+  bool is_pause_marked_ = false;
+  /// A run has been refused since the last success that has stored a schedule.
+  bool has_refusal_ = false;
+  /// When a pause was last changed by an older version, or without a mark.
+  Time last_old_pause_ = 0;
+  /// The end of the last success that is in the record.
+  Time recorded_success_ = 0;
+  std::size_t starts_since_success_ = 0;
+  Time last_start_ = 0;
+  /// The scheduled times for which a run has started.
+  std::set<Time> started_times_;
 };
 
-TEST_CASE("in a simulated year, every job that stops is reported, and no other") {
-  // The default is a constant, because the oracle is too strict for some rare coincidences, such as
-  // a change of the schedule between two failures. RR_TEST_SEED selects another year.
-  Dice dice(std::getenv("RR_TEST_SEED") == nullptr ? 201 : test::test_seed());
+TEST_CASE("in a simulated year, the due time and the listed times follow the four rules") {
+  Dice dice(test::test_seed());
   Hosts hosts;
-  for (std::size_t i = 0; i < hosts.size(); ++i) {
-    hosts.at(i) = {.skew = dice.between(-kMaxSkew, kMaxSkew),
-                   .is_old = i % 4 == 0,
-                   .cycle = dice.between(40 * kDay, 200 * kDay),
-                   .outage = dice.between(kHour, 3 * kDay)};
+  for (Host& host : hosts) {
+    host = {.skew = dice.between(-kMaxSkew, kMaxSkew),
+            .cycle = dice.between(40 * kDay, 200 * kDay),
+            .outage = dice.between(kHour, 3 * kDay)};
   }
   // Europe changes its clocks in the following night.
   const Time begin = test::parse_utc("2027-03-27T20:00");
   Tally tally;
   for (std::size_t i = 0; i < kJobs.size(); ++i)
-    World(i, hosts, dice, tally).run(begin, begin + test::full_or_quick(kYear, kDay / 2), 25);
+    World(i, hosts, dice, tally, begin).run(begin + test::full_or_quick(kYear, kDay / 2), 25);
   std::string summary;
-  for (const auto& [outcome, count] : tally) summary += fmt::format("\n{:7} {}", count, outcome);
+  for (const auto& [kind, count] : tally) summary += fmt::format("\n{:7} {}", count, kind);
   MESSAGE(summary);
-  for (const char* outcome : {"fine", "running", "paused", "alarm", "alarm while running"})
-    CHECK_MESSAGE(tally[outcome] > 0, std::string(outcome));
+  for (const char* activity : {"idle", "running", "paused"}) {
+    for (const char* answer : {"overdue", "not overdue"})
+      CHECK_MESSAGE(tally[fmt::format("{}, {}", activity, answer)] > 0, summary);
+  }
+  CHECK(tally["listed as missed"] > 0);
+  CHECK(tally["listed as skipped"] > 0);
 }
 
 }  // namespace

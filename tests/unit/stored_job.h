@@ -235,7 +235,8 @@ class StoredJob {
     mark.value = value;
     std::string text;
     for (const auto& [its_name, each] : marks_)
-      text += fmt::format("\tcancelled 0.0@{} {} {} {}", its_name, each.first, each.time, each.value);
+      text +=
+          fmt::format("\tcancelled 0.0@{} {} {} {}", its_name, each.first, each.time, each.value);
     parsed_marks_ = store::parse_marks(text);
     update_line(std::string(store::kMarksId), now);
   }
@@ -290,9 +291,8 @@ class StoredJob {
   }
 
   const Period& last_pause() const {
-    return std::ranges::max_element(pauses_, {}, [](const auto& one) {
-             return one.second.end;
-           })->second;
+    return std::ranges::max_element(pauses_, {}, [](const auto& one) { return one.second.end; })
+        ->second;
   }
 
   /// Ends the pauses that `glob` selects. Returns whether there was one.

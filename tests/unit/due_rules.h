@@ -1,0 +1,79 @@
+// The oracle of job_year_test.cpp: "Due time" in redlock-run(1), applied to what has really
+// happened. It reads nothing that a server stores, and uses none of the program's code. Times are
+// in seconds since the epoch.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <vector>
+
+#include "unit/cron_times.h"
+
+namespace redlock::test {
+
+struct DueRules {
+  using Time = std::int64_t;
+
+  struct Run {
+    /// Not before its scheduled time, even if its host has started it slightly early.
+    Time start = 0;
+    /// Set if it has stored a schedule: its time in that schedule.
+    std::optional<Time> time = {};
+    /// It has --schedule or --once-for.
+    bool has_occurrence = false;
+  };
+
+  /// The current schedule.
+  CronTimes* times = nullptr;
+  /// The time of the first run with that schedule, or the following one if that run was refused.
+  Time first_time = 0;
+  /// When the last success has ended.
+  Time last_success = 0;
+  /// The runs with an occurrence that have failed since the last pause by name.
+  std::vector<Run> failures = {};
+  std::optional<Run> lock_holder = {};
+  /// The end of each pause, by its beginning. They do not overlap.
+  std::map<Time, Time> pauses = {};
+  /// When the last pause by name was set.
+  Time acknowledged = 0;
+
+  Time due() const {
+    // Rule 1.
+    Time due = first_unexcused_after(last_success);
+    // A time whose run has failed stays due, even after a pause or a change of the schedule.
+    for (const Run& run : failures) {
+      if (time_of(run) > last_success) due = std::min(due, time_of(run));
+    }
+    if (!lock_holder) return due;
+    // Rule 2. A run with an occurrence is for its own time. If it has none, or the job has already
+    // succeeded for that time, it is for the due time, unless it has started after the next one.
+    const Time own = time_of(*lock_holder);
+    if (lock_holder->has_occurrence && own > last_success) due = std::min(due, own);
+    return own < times->first_after(due) ? first_unexcused_after(due) : due;
+  }
+
+  /// Rule 3.
+  bool is_paused(Time time) const {
+    const auto later = pauses.upper_bound(time);
+    return later != pauses.begin() && time <= std::prev(later)->second;
+  }
+
+  /// Rule 4, for a pause by name at `now`, if the job is due by then.
+  void acknowledge(Time now) {
+    acknowledged = now;
+    failures.clear();
+  }
+
+  Time first_unexcused_after(Time time) const {
+    time = times->first_after(std::max({time, first_time - 1, acknowledged}));
+    while (is_paused(time)) time = times->first_after(time);
+    return time;
+  }
+
+  /// A run without a schedule is for the last time of the current one at its start.
+  Time time_of(const Run& run) const { return run.time ? *run.time : times->last_until(run.start); }
+};
+
+}  // namespace redlock::test
