@@ -495,6 +495,8 @@ class World {
       note("schedule stored");
       const Time first = has_started ? time : plan().times.first_after(time);
       tell([first](DueRules& rules) { rules.first_time = first; });
+      // Case (e): the mark has dropped the past pauses without a time of the other schedule.
+      std::erase_if(strictest_.pauses, [this](const auto& pause) { return pause.second < now_; });
     }
     // Case (e).
     if (!has_started) has_refusal_ = true;
