@@ -150,11 +150,15 @@ core::Starts recent_starts(const store::OccurrenceRecord& record, std::size_t co
   core::Starts starts;
   bool has_success = false;
   bool has_schedule = false;
+  // Whether the last success or an older start has a schedule, which shows whether that is new.
+  bool has_earlier_schedule = false;
   for (const store::StoredOccurrence& occurrence : record.occurrences) {
-    if (has_success && has_schedule && starts.size() >= std::max(count, kComparedStarts)) break;
+    if (has_earlier_schedule && starts.size() >= std::max(count, kComparedStarts)) break;
     for (const core::Start& start : occurrence.starts) {
+      const bool is_scheduled = !store::details_of(start).schedule.empty();
       has_success = has_success || start.state == core::Start::State::succeeded;
-      has_schedule = has_schedule || !store::details_of(start).schedule.empty();
+      has_schedule = has_schedule || is_scheduled;
+      has_earlier_schedule = has_earlier_schedule || (has_success && is_scheduled);
       starts.push_back(start);
     }
   }

@@ -578,7 +578,7 @@ class World {
   std::string find_wrong_listing(const Job& job) {
     test::CronTimes& times = plan().times;
     const Time latest = times.last_until(now_);
-    // A listing does not know of a change of the schedule that is more than ten starts ago.
+    // The times before the last change of the schedule were those of the other plan.
     const Time checked_from = std::max(truth_.first_time, oldest_logged_pause());
     bool is_latest_skipped = false;
     for (const MissedTimes& gap : missed_times(job, kDefaultTolerance)) {
