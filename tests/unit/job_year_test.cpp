@@ -301,6 +301,7 @@ class World {
     if (has_started && !host.is_old)
       tell([time](DueRules& rules) { rules.lock_holder->time = time; });
     if (!host.is_old) account_for_stored_schedule(time, has_started);
+    if (has_started) account_for_start(host);
   }
 
   /// Returns whether the run has got the lock.
@@ -503,6 +504,12 @@ class World {
     if (has_refusal_ && change_count_ > 1) strictest_.first_time = earliest_time_;
   }
 
+  /// Case (d): version 1.0.0 keeps only 64 lines of the record, and stores no schedule in its own.
+  void account_for_start(const Host& host) {
+    old_starts_ = host.is_old ? old_starts_ + 1 : 0;
+    if (old_starts_ + 2 >= StoredJob::kRecordLines && !read().schedule) is_schedule_stored_ = false;
+  }
+
   void account_for_expiry() {
     const StoredJob& server = servers_.front();
     if (server.pause_end() == store::kEndless) {
@@ -655,6 +662,8 @@ class World {
   /// The end of the last success that is in the record.
   Time recorded_success_ = 0;
   std::size_t starts_since_success_ = 0;
+  /// How many starts in a row were those of version 1.0.0.
+  std::size_t old_starts_ = 0;
   Time last_start_ = 0;
   /// The scheduled times for which a run has started.
   std::set<Time> started_times_;
