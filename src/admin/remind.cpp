@@ -1,6 +1,7 @@
 // --remind: decides which alerts of a check this host prints. Each alert is stored as a notice, so
 // that the servers select one reporter, as for the incidents of a run.
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <functional>
@@ -21,6 +22,8 @@ constexpr std::int64_t kForever = 100LL * 365 * 86'400;
 /// A quiet period ends up to this many seconds early, because cron starts each check with a
 /// different delay. Otherwise a daily check with --remind 1d would skip every other day.
 constexpr std::int64_t kStartJitter = 30;
+/// A longer outage is reported even if --connect-timeout is longer.
+constexpr Duration kMaxWait = Duration::seconds(300);
 
 /// A text that identifies the check by its options. Different checks may have different recipients,
 /// so each has its own state.
@@ -31,11 +34,37 @@ std::string check_id(const config::Config& config) {
                      check.glob, config.lock.name.get());
 }
 
+/// The lock in whose record the alerts about the whole check are stored. No run uses it.
+LockKey check_key(const config::Config& config) {
+  const std::uint64_t hash = store::stable_hash(check_id(config));
+  return LockKey(fmt::format("{}redlock-run --remind {:016x}", config.lock.prefix, hash));
+}
+
+/// Fails if the server cannot be reached, or is not ready yet, as while it loads its data.
+class ReadyProbe : public client::Pipeline {
+ public:
+  ReadyProbe(const LockKey& key, std::size_t /*index*/) : Pipeline(Routing::follow) {
+    send({"PTTL", key.get()}, [this](const redis::Reply& reply) {
+      if (redis::classify_unexpected(reply).transient) failure = redis::transient(reply.text);
+    });
+  }
+};
+
+/// Waits up to --connect-timeout for a quorum, so that a restart of the servers causes no mail.
+void wait_for_quorum(const config::Config& config, client::BatchClient& client) {
+  const TimePoint end = os::boot_now() + std::min(config.lock.timing.connect_timeout, kMaxWait);
+  for (;;) {
+    job::Problems outages =
+        job::problems_of(client.query<ReadyProbe>(client::Scope::one, check_key(config)));
+    std::erase_if(outages, [](const job::Problem& one) { return !one.failure.is_retryable(); });
+    if (job::has_quorum(outages, config.servers.urls.size()) || os::boot_now() >= end) return;
+    ::sleep(1);
+  }
+}
+
 void filter_alerts(const config::Config& config, client::BatchClient& client,
                    std::vector<inspect::Alert>& alerts, const job::Problems& problems) {
   const std::string check = check_id(config);
-  const LockKey check_key(
-      fmt::format("{}redlock-run --remind {:016x}", config.lock.prefix, store::stable_hash(check)));
   const std::int64_t now = os::wall_ms() / 1000;
   const std::int64_t interval = std::min(config.inspect.remind->ms() / 1000, kForever);
   const std::int64_t quiet = interval - std::min(interval / 100, kStartJitter);
@@ -47,7 +76,7 @@ void filter_alerts(const config::Config& config, client::BatchClient& client,
     stored.push_back(&alert);
     const std::uint64_t cause = store::stable_hash(check + ' ' + alert.topic);
     requests.push_back(
-        {.key = alert.job.value_or(check_key),
+        {.key = alert.job.value_or(check_key(config)),
          .notice = {.cause = fmt::format("remind:{:016x}", cause), .time = now},
          .candidate = {now + (alert.topic == inspect::kFirstCheck ? kForever : quiet), run},
          .since = alert.since});
@@ -73,6 +102,7 @@ void filter_alerts(const config::Config& config, client::BatchClient& client,
 }  // namespace
 
 int check_and_remind(const config::Config& config, client::BatchClient& client, Log& log) {
+  wait_for_quorum(config, client);
   return inspect::show_history(config, client, log,
                                std::bind_front(filter_alerts, std::cref(config), std::ref(client)));
 }

@@ -3,11 +3,13 @@
 #include <doctest/doctest.h>
 
 #include <algorithm>
+#include <chrono>
 #include <cstdint>
 #include <ctime>
 #include <map>
 #include <nlohmann/json.hpp>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "e2e/virtual_time.h"
@@ -614,15 +616,30 @@ TEST_CASE("an incomplete result is reported twice a day, and by every check if n
   cron(time, "job", kMonthly);
   install_check(time);
   quorum.each(0, 2, &RedisServer::kill9);
+  const Args impatient = kCheck + Args{"--connect-timeout", "1s"};
   const std::vector<std::string> lines{quorum[0].name(), quorum[1].name(), "incomplete"};
-  check_one_mail(mails_at(time, kHour, 69), lines);
-  CHECK(mails_at(time, 2 * kHour, 69) == Mails{});
-  check_one_mail(mails_at(time, 13 * kHour, 69), lines);
+  check_one_mail(mails_at(time, kHour, 69, impatient), lines);
+  CHECK(mails_at(time, 2 * kHour, 69, impatient) == Mails{});
+  check_one_mail(mails_at(time, 13 * kHour, 69, impatient), lines);
 
   quorum[2].kill9();
   const ProcessResult plain = time.run({"-q", "--history", "--overdue", "15m"});
   CHECK_EXIT(plain, exit_with(69));
-  CHECK(mails_at(time, 14 * kHour, 69) == Mails{plain.err, plain.err});
+  CHECK(mails_at(time, 14 * kHour, 69, impatient) == Mails{plain.err, plain.err});
+}
+
+TEST_CASE("a check that starts during a restart of the server waits for it, and prints nothing") {
+  RedisServer server({.persistent = true});
+  VirtualTime time(server);
+  cron(time, "job", kMonthly);
+  install_check(time);
+  server.stop();
+  Run check = time.launch(kCheck + Args{"--connect-timeout", "1m"}).start();
+  std::this_thread::sleep_for(std::chrono::milliseconds(1500));
+  server.restart();
+  const ProcessResult result = check.wait();
+  CHECK_EXIT(result, exit_with(0));
+  CHECK(result.out + result.err == "");
 }
 
 TEST_CASE("a job without a schedule keeps the status 78 of a check by name") {
