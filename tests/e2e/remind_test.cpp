@@ -180,7 +180,7 @@ TEST_CASE("of several checks that start at the same instant, exactly one prints 
     for (const char* const name : {"a", "b", "c"}) cron(time, name, kMonthly, 1);
     for (int round = 0; round < 20; ++round) {
       CAPTURE(round);
-      time.advance_to(kHour + round * 13 * kHour);
+      time.advance_to(kHour + 13 * kHour * round);
       std::vector<Run> checks;
       for (int i = 0; i < 2; ++i) checks.push_back(time.launch(kCheck).start());
       std::string out;

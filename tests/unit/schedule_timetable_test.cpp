@@ -72,7 +72,7 @@ TEST_CASE("a timetable omits a skipped local time if the minute or the hour is a
   };
   CHECK(times_of("0 */2 * * *").first_after(transition - 60) == transition + 3600);
   CHECK(times_of("0 */2 * * *").last_until(transition + 60) == transition - 7200);
-  CHECK(times_of("*/30 2 * * *").first_after(transition - 60) == transition + (23 * 3600));
+  CHECK(times_of("*/30 2 * * *").first_after(transition - 60) == transition + (23LL * 3600));
   CHECK(times_of("*/30 2-3 * * *").first_after(transition - 60) == transition);
   CHECK(times_of("0 0-22/2 * * *").first_after(transition - 60) == transition);
 }
