@@ -42,7 +42,7 @@ TEST_CASE("a shared zone changes its offset in the same second as the zone of a 
 
 TEST_CASE("a timetable has the times of current_occurrence() around a transition") {
   for (const auto& transition : kTransitions) {
-    for (const char* expression : {"30 2 * * *", "0,30 0-3 * * *", "15 * * * *"}) {
+    for (const char* expression : {"30 2 * * *", "0,30 0-3 * * *", "15 0-23 * * *"}) {
       CAPTURE(std::string(transition.first));
       CAPTURE(std::string(expression));
       const UtcOffset host = time_zone(transition.first, nullptr).value();
@@ -73,6 +73,7 @@ TEST_CASE("a timetable omits a skipped local time if the minute or the hour is a
   CHECK(times_of("0 */2 * * *").first_after(transition - 60) == transition + 3600);
   CHECK(times_of("0 */2 * * *").last_until(transition + 60) == transition - 7200);
   CHECK(times_of("*/30 2 * * *").first_after(transition - 60) == transition + (23LL * 3600));
+  CHECK(times_of("15 * * * *").first_after(transition - 60) == transition + 900);
   CHECK(times_of("*/30 2-3 * * *").first_after(transition - 60) == transition);
   CHECK(times_of("0 0-22/2 * * *").first_after(transition - 60) == transition);
 }
