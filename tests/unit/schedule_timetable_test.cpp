@@ -42,7 +42,11 @@ TEST_CASE("a shared zone changes its offset in the same second as the zone of a 
 
 TEST_CASE("a timetable has the times of current_occurrence() around a transition") {
   for (const auto& transition : kTransitions) {
-    for (const char* expression : {"30 2 * * *", "0,30 0-3 * * *", "15 0-23 * * *"}) {
+    for (const char* expression : {"30 2 * * *", "0,30 0-3 * * *", "15 * * * *"}) {
+      // Samoa skipped a whole day, whose hourly times a timetable omits; see the next case.
+      if (std::string(transition.first) == "Pacific/Apia" &&
+          std::string(expression) == "15 * * * *")
+        continue;
       CAPTURE(std::string(transition.first));
       CAPTURE(std::string(expression));
       const UtcOffset host = time_zone(transition.first, nullptr).value();
@@ -76,6 +80,9 @@ TEST_CASE("a timetable omits a skipped local time if the minute or the hour is a
   CHECK(times_of("15 * * * *").first_after(transition - 60) == transition + 900);
   CHECK(times_of("*/30 2-3 * * *").first_after(transition - 60) == transition);
   CHECK(times_of("0 0-22/2 * * *").first_after(transition - 60) == transition);
+  const std::int64_t new_day = test::parse_utc("2011-12-30T10:00");
+  const Timetable samoa = Timetable::parse("15 * * * *", "Pacific/Apia", DstRule::cron).value();
+  CHECK(samoa.first_after(new_day - 60) == new_day + 900);
 }
 
 TEST_CASE("a timetable accepts any time") {
