@@ -255,6 +255,16 @@ TEST_CASE("version 1.0.0 may make the first run of a new schedule") {
   CHECK(job.due(first + kDay) == first);
 }
 
+TEST_CASE("a new schedule is due from its first run, even if 1.0.0 has filled the record") {
+  Nightly job;
+  job.is_old_version = true;
+  for (Time day = 0; day < 70; ++day) job.succeed(night(day));
+  job.is_old_version = false;
+  job.zone = "America/New_York";
+  job.refuse(night(69) + (6 * kHour));
+  CHECK(job.due(night(69) + (7 * kHour)) == night(70) + (5 * kHour));
+}
+
 TEST_CASE("a time whose ID was done in the previous zone is not missed") {
   Nightly job = healthy();
   job.zone = "America/New_York";
