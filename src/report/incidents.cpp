@@ -137,13 +137,16 @@ Incidents IncidentFinder::find(const core::Verdict& verdict, TimePoint now) cons
   // A nested run does not look for a --break, because it has no entry in the history.
   if (has_lost_key_ && !config_.lock.outer_lease)
     found.servers_after_loss = responsive_servers(now);
-  if (!occurrence_.exists()) return found;
-  // Report only the most specific of the three incidents that can explain one skipped start.
-  std::optional<Incident> mismatch = other_schedule(verdict);
-  if (!mismatch) mismatch = either_day(verdict);
-  if (!mismatch) mismatch = repeated_start(verdict);
-  for (std::optional<Incident> incident : {blocked(verdict, now), mismatch, unfinished(verdict),
-                                           wrong_clock(verdict), late(verdict), eviction()}) {
+  std::vector<std::optional<Incident>> incidents{paused(verdict, now)};
+  if (occurrence_.exists()) {
+    // Report only the most specific of the three incidents that can explain one skipped start.
+    std::optional<Incident> mismatch = other_schedule(verdict);
+    if (!mismatch) mismatch = either_day(verdict);
+    if (!mismatch) mismatch = repeated_start(verdict);
+    incidents.insert(incidents.end(), {blocked(verdict, now), mismatch, unfinished(verdict),
+                                       wrong_clock(verdict), late(verdict), eviction()});
+  }
+  for (std::optional<Incident>& incident : incidents) {
     if (!incident) continue;
     incident->notice.host = os::host_name();
     incident->notice.time = wall_seconds();
@@ -188,6 +191,20 @@ std::optional<Incident> IncidentFinder::blocked(const core::Verdict& verdict, Ti
                           holder_text(lease_, config_.lock.slot_keys, now)));
   if (is_run) incident.holder = holder.id;
   return incident;
+}
+
+/// Reports a pause to a caller that depends on the work, unless a scheduled time will follow.
+/// Without -q, RunLogger has printed it already. Only a repetition of the same request during
+/// the same pause, as by cron, is limited by the quiet period.
+std::optional<Incident> IncidentFinder::paused(const core::Verdict& verdict, TimePoint now) const {
+  if (verdict.ending != core::Ending::paused || !lease_.last_held()) return std::nullopt;
+  const bool is_needed = occurrence_.exists() || config_.lock.wait > Duration();
+  const bool is_routine = config_.output.held_code == 0 || !occurrence_.details.schedule.empty();
+  if (!is_needed || is_routine || config_.output.log_level != LogLevel::error) return std::nullopt;
+  const std::string request = fmt::format("{} {} {}", lease_.last_held()->holder.token,
+                                          occurrence_.id, config_.lock.wait.ms());
+  return Incident{{.cause = "paused:" + hash_of(request)},
+                  "COMMAND was not started: " + holder_text(lease_, config_.lock.slot_keys, now)};
 }
 
 std::optional<Incident> IncidentFinder::late(const core::Verdict& verdict) const {

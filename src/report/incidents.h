@@ -81,11 +81,12 @@ class IncidentFinder {
   void on_effect(const core::RunEffect& effect);
 
   const ClockCheck& clocks() const { return clocks_; }
-  /// Returns the incidents of a run that has ended with `verdict`; none without an occurrence.
+  /// Returns the incidents of a run that has ended with `verdict`.
   Incidents find(const core::Verdict& verdict, TimePoint now) const;
 
  private:
   std::optional<Incident> blocked(const core::Verdict& verdict, TimePoint now) const;
+  std::optional<Incident> paused(const core::Verdict& verdict, TimePoint now) const;
   std::optional<Incident> late(const core::Verdict& verdict) const;
   std::optional<Incident> unfinished(const core::Verdict& verdict) const;
   std::optional<Incident> other_schedule(const core::Verdict& verdict) const;

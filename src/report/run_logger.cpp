@@ -328,12 +328,7 @@ void RunLogger::log_gave_up(const core::GaveUp& gave_up, TimePoint now) {
       const std::optional<core::ServerReport>& report = run_.lease().last_held();
       const bool lacks_ttl =
           report && !report->holder.is_pause && report->holder.remaining.is_infinite();
-      // So is a pause if the caller depends on the work, and no scheduled time will follow.
-      const config::OccurrenceConfig& occurrence = config_.lock.occurrence;
-      const bool is_needed =
-          config_.output.held_code != 0 && (occurrence.exists() || config_.lock.wait > Duration());
-      const bool blocks_caller = gave_up.paused && is_needed && occurrence.details.schedule.empty();
-      log_.write(lacks_ttl || blocks_caller ? LogLevel::error : LogLevel::warning,
+      log_.write(lacks_ttl ? LogLevel::error : LogLevel::warning,
                  timeout_prefix(now) + describe_holder(now));
       break;
     }

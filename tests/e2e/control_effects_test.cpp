@@ -431,6 +431,27 @@ TEST_CASE("ordinary use is silent with a restricted ACL") {
   }
 }
 
+TEST_CASE("a cron line that waits reports each pause twice a day, on one host") {
+  Fleet fleet(one_or_three());
+  const Args line{"-w", "0.2", "job", "true"};
+  fleet.run_silently(line);
+  fleet.run_silently({"--pause", "inf", "job"});
+  const auto is_reported = [&](const Operator& host) {
+    const ProcessResult result = fleet.run(line, host);
+    CHECK_EXIT(result, exit_with(75));
+    CHECK((result.err.empty() || contains(result.err, "COMMAND was not started: paused by alice")));
+    return !result.err.empty();
+  };
+  CHECK(is_reported(kAlice));
+  CHECK_FALSE(is_reported(kBob));
+  fleet.time.advance_to(11 * kHour);
+  CHECK_FALSE(is_reported(kAlice));
+  fleet.time.advance_to(13 * kHour);
+  CHECK(is_reported(kBob));
+  fleet.run_silently({"--pause", "inf", "job"});
+  CHECK(is_reported(kAlice));
+}
+
 TEST_CASE("a seventeenth pattern says whose pause it displaces") {
   Fleet fleet(1);
   fleet.cron("job");
