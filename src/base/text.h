@@ -37,7 +37,10 @@ std::optional<Number> parse_integer(std::string_view text) {
 /// Returns the text before the first of `separators` and removes it, with the separator, from
 /// `text`. Consumes all of `text` if there is no separator.
 inline std::string_view take_field(std::string_view& text, std::string_view separators) {
-  const std::size_t end = std::min(text.find_first_of(separators), text.size());
+  // find() is much faster than find_first_of(), which calls memchr(3) for each character.
+  const std::size_t found =
+      separators.size() == 1 ? text.find(separators.front()) : text.find_first_of(separators);
+  const std::size_t end = std::min(found, text.size());
   const std::string_view field = text.substr(0, end);
   text.remove_prefix(std::min(end + 1, text.size()));
   return field;
