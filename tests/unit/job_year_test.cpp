@@ -4,10 +4,11 @@
 //
 // The result may differ from the rules only in these cases, which redlock-run-limits(7) lists:
 //   (a) The schedule has changed, and no run has stored the new one yet.
-//   (b) The last success was a manual run, and has expired with the history.
+//   (b) The history has expired, and with it a manual success or the end of a run of version 1.0.0.
 //   (c) No run has stored a schedule yet, or the record has expired.
 //   (d) A host with version 1.0.0 has set a pause, or only such hosts have started the job.
 //   (e) The schedule was changed back to an earlier one, and runs were refused around the change.
+//   (f) After many failures in a row, an alarm names a later due time.
 //
 // Clocks differ by a few seconds, so the order of events that are closer than that is undecidable.
 // Such events do not occur: hosts start runs around second 0 of a minute, the operator acts at
@@ -354,7 +355,9 @@ class World {
       if (is_success && has_occurrence) rules.failures.clear();
       if (!is_success && has_occurrence) rules.failures.push_back(holder);
     });
-    if (is_success && has_occurrence) recorded_success_ = truth_.last_success;
+    // Case (b).
+    if (is_success && has_occurrence)
+      recorded_success_ = run->is_old ? last_start_ : truth_.last_success;
     if (has_occurrence) starts_since_success_ = is_success ? 0 : starts_since_success_ + 1;
     if (is_success && !run->details.schedule.empty()) has_refusal_ = false;
     if (is_watched() && !is_success) add(now_, Step::check);
@@ -560,7 +563,7 @@ class World {
     const char* const activity = is_paused() ? "paused" : (running_ ? "running" : "idle");
     ++tally_[fmt::format("{}, {}", activity, is_alarm ? "overdue" : "not overdue")];
     if (is_alarm != (expected + kTolerance < now_)) ++tally_["excused by cases (b) to (e)"];
-    // Many failures displace the first from the record. The alarm then names another time.
+    // Case (f): the later failures have displaced the first from the record.
     const bool is_displaced = starts_since_success_ >= StoredJob::kRecordLines / 2 && is_alarm &&
                               earliest + kTolerance < now_;
     if ((due < earliest || due > latest) && !is_displaced) {
@@ -660,7 +663,7 @@ class World {
   bool has_refusal_ = false;
   /// When a pause was last changed by an older version, or without a mark.
   Time last_old_pause_ = 0;
-  /// The end of the last success that is in the record.
+  /// The end of the last success that is in the record; its start if it is that of version 1.0.0.
   Time recorded_success_ = 0;
   std::size_t starts_since_success_ = 0;
   /// How many starts in a row were those of version 1.0.0.
