@@ -179,7 +179,8 @@ class Sequence {
     run.occurrence = std::to_string(occurrence_ - pick(2));
     run.is_old = pick(6) == 0;
     run.is_late = pick(6) == 0;
-    if (run.is_old || pick(8) == 0) return run;
+    // The later runs have no schedule, so that the last one with a schedule passes the limit.
+    if (run.is_old || pick(8) == 0 || (always_fails_ && run_count_ > 250)) return run;
     const Time due = std::stoll(run.occurrence);
     run.details = {pick(8) == 0 ? "0 * * * *" : "0 2 * * *", pick(8) == 0 ? "Asia/Tokyo" : "UTC",
                    due, due + kDay};

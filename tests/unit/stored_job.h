@@ -167,6 +167,11 @@ class StoredJob {
     std::string id;
     std::vector<Entry> starts = {};
     bool is_archived = false;
+
+    bool has_schedule() const {
+      return std::ranges::any_of(
+          starts, [](const Entry& entry) { return !entry.run->details.schedule.empty(); });
+    }
   };
   struct Mark {
     std::string first;
@@ -265,10 +270,11 @@ class StoredJob {
     line.is_archived = true;
     std::erase_if(line.starts, is_same_run);
     line.starts.insert(line.starts.begin(), entry);
-    // Of the lines beyond the limit, only those without a copy in an archive are kept.
+    // Lines beyond the limit are dropped if they are archived, except the latest with a schedule.
+    const auto scheduled = std::ranges::find_if(lines_, &Line::has_schedule);
     auto last = lines_.end();
     for (std::size_t count = lines_.size(); count > kRecordLines; --count) {
-      if ((--last)->is_archived) last = lines_.erase(last);
+      if ((--last)->is_archived && last != scheduled) last = lines_.erase(last);
     }
   }
 

@@ -75,6 +75,10 @@ local function make_room(lines, limit)
   return lines:sub(1, length), lines:sub(length + 1)
 end
 
+local function has_schedule(starts)
+  return starts:find(' [schedule=', 1, true) ~= nil
+end
+
 -- Adds START to `stored`, a valid result of read_occurrence(), and writes it. Returns the error of
 -- a failed SET, the line of an occurrence that was dropped and is now stored nowhere, or ''.
 local function record_start(stored)
@@ -82,8 +86,13 @@ local function record_start(stored)
   local recent, rest = make_room(stored.record, MAX_OCCURRENCES)
   local lines = {header, OCCURRENCE, stored.archive and archived or '', stored.starts, '\n', recent}
   local room, evicted = MAX_UNARCHIVED, ''
+  -- The latest line with a schedule is kept, because --overdue would otherwise omit the job.
+  local needs_schedule = not has_schedule(stored.starts) and not has_schedule(recent)
   for line, first_start in rest:gmatch('([^\t\n]*(\t?[^\t\n]*)[^\n]*\n)') do
-    if first_start ~= archived then
+    if needs_schedule and has_schedule(line) then
+      needs_schedule = false
+      lines[#lines + 1] = line
+    elseif first_start ~= archived then
       if room > 0 then lines[#lines + 1] = line else evicted = line end
       room = room - 1
     end
