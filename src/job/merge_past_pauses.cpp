@@ -10,16 +10,17 @@ namespace {
 
 /// Returns the latest mark that a quorum may have stored: with three servers, the middle one. A
 /// pause that only a minority has stored has not prevented any run. `order` maps a mark to a pair
-/// whose first member is its time; marks from the future are ignored.
+/// whose first member is its time; marks from the future are ignored. `unread` servers are assumed
+/// to have the mark.
 template <class Mark, class Order>
 std::optional<Mark> confirmed_mark(const Job& job, const JobCopies& copies,
-                                   std::optional<Mark> store::Marks::* member, Order order) {
+                                   std::optional<Mark> store::Marks::* member, std::size_t unread,
+                                   Order order) {
   std::vector<Mark> marks;
   for (const JobCopy& copy : copies) {
     const std::optional<Mark>& mark = copy.record.marks.*member;
     if (mark && order(*mark).first <= job.now + kMaxEarlySeconds) marks.push_back(*mark);
   }
-  const std::size_t unread = job.problems.size() + job.record_problems.size();
   const std::size_t needed = min_confirming(job.server_count(), unread);
   if (marks.size() < needed) return std::nullopt;
   std::ranges::sort(marks, std::greater(), order);
@@ -40,8 +41,9 @@ void correct_last_period(store::PauseLog& log, const Job& job, std::int64_t refu
 }  // namespace
 
 void merge_past_pauses(Job& job, const JobCopies& copies) {
+  const std::size_t unread = job.problems.size() + job.record_problems.size();
   const auto acknowledged =
-      confirmed_mark(job, copies, &store::Marks::acknowledged,
+      confirmed_mark(job, copies, &store::Marks::acknowledged, unread,
                      [](const auto& mark) { return std::pair(mark.misses, mark.failures); });
   job.acknowledged = acknowledged.value_or(store::Acknowledgement());
 
@@ -50,10 +52,12 @@ void merge_past_pauses(Job& job, const JobCopies& copies) {
     return std::pair(mark.time, -mark.periods.back().end);
   };
   store::PauseLog& log = job.pause_log;
-  log = confirmed_mark(job, copies, &store::Marks::pauses, log_order).value_or(store::PauseLog());
-  const auto refusal = confirmed_mark(job, copies, &store::Marks::paused, [](const auto& mark) {
-    return std::pair(mark.details.due, mark.time);
-  });
+  log = confirmed_mark(job, copies, &store::Marks::pauses, unread, log_order)
+            .value_or(store::PauseLog());
+  // A server that has missed a --resume marks every run, so this mark needs a visible quorum.
+  const auto refusal =
+      confirmed_mark(job, copies, &store::Marks::paused, /*unread=*/0,
+                     [](const auto& mark) { return std::pair(mark.details.due, mark.time); });
   const std::int64_t refused = refusal ? refusal->details.due : 0;
   if (!log.periods.empty()) correct_last_period(log, job, refused);
 

@@ -87,12 +87,19 @@ std::optional<store::StartDetails> alternative_of(const Job& job, const Events& 
 Time find_first_run(Schedule& schedule, const Job& job, const JobCopies& copies,
                     const Events& events, ScheduledTimes& times) {
   Time first = job.now;
+  const Event* following = nullptr;
   for (const Event& event : events) {
     if (!event.has_schedule()) continue;
     if (!times.includes(event.details)) {
+      // A mark stores only its first and last refusal, so `first` can precede this event. If this
+      // event has started the ID of the last one, as in an earlier zone, no time was missed.
+      if (following != nullptr && event.run &&
+          times.has_id(following->details.due, occurrence_of(event.run->id, copies)))
+        first = following->time;
       schedule.valid_after = first;
       return first;
     }
+    following = &event;
     first = std::min(first, event.first_time);
   }
   const bool is_full = std::ranges::count_if(events, &Event::counts) >= kFullRecord;

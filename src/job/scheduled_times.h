@@ -67,6 +67,11 @@ class ScheduledTimes {
     return timetable_ ? timetable_.value().last_until(time + schedule::kLookAheadSeconds) : time;
   }
 
+  /// Whether `id` is known to be the occurrence ID of the scheduled time `due`.
+  bool has_id(Time due, const std::string& id) const {
+    return timetable_ && timetable_.value().id_at(due) == id;
+  }
+
   /// Whether a run with `other` belongs to this schedule. With a different zone name it does if its
   /// stored times fit, because zones have aliases, and hourly times are the same in most zones.
   bool includes(const store::StartDetails& other) {

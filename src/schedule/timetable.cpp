@@ -42,4 +42,8 @@ std::int64_t Timetable::last_until(std::int64_t time) const {
   return current_occurrence(expression_, zone_, without_look_ahead(time)).due;
 }
 
+std::string Timetable::id_at(std::int64_t time) const {
+  return current_occurrence(expression_, zone_, without_look_ahead(time)).id;
+}
+
 }  // namespace redlock::schedule

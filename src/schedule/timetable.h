@@ -25,6 +25,8 @@ class Timetable {
   std::int64_t first_after(std::int64_t time) const;
   /// The latest scheduled time at or before `time`.
   std::int64_t last_until(std::int64_t time) const;
+  /// The occurrence ID of last_until(`time`).
+  std::string id_at(std::int64_t time) const;
 
  private:
   Timetable(const Expression& expression, UtcOffset zone)

@@ -272,6 +272,32 @@ TEST_CASE("a time whose ID was done in the previous zone is not missed") {
   CHECK(job.due(night(1)) == night(1) + (5 * kHour));
 }
 
+TEST_CASE("a job with hosts in two zones is not overdue if the earlier host runs it") {
+  Nightly job;
+  for (Time day = 0; day < 4; ++day) {
+    CAPTURE(day);
+    job.zone = "UTC";
+    job.succeed(night(day));
+    job.zone = "America/New_York";
+    job.refuse(night(day) + (5 * kHour));
+    CHECK(job.due(night(day) + (6 * kHour)) == night(day + 1) + (5 * kHour));
+    CHECK(gaps_of(job, night(day) + (6 * kHour)) == "");
+  }
+  job.zone = "UTC";
+  SUBCASE("while that run holds the lock") {
+    job.hold(night(4));
+    job.zone = "America/New_York";
+    job.refuse(night(4) + (5 * kHour));
+    CHECK(job.overdue(night(4) + (6 * kHour)) == Answer::no);
+  }
+  SUBCASE("unless that run fails") {
+    job.fail(night(4));
+    job.zone = "America/New_York";
+    job.refuse(night(4) + (5 * kHour));
+    CHECK(job.due(night(4) + (6 * kHour)) == night(4));
+  }
+}
+
 TEST_CASE("a job whose runs are all refused is due from the first, also after --once-for") {
   Nightly job;
   job.refuse(night(0) + kHour);
@@ -544,6 +570,19 @@ TEST_CASE("a pause that only a minority has stored covers nothing") {
   CHECK(due({with, without, without}) == night(1));
   CHECK(due({with, with, without}) == night(2));
   CHECK(due({with, test::failed_copy(), without}) == night(2));
+}
+
+TEST_CASE("a server that has missed --resume excuses nothing, also while another is down") {
+  Nightly stale = healthy();
+  stale.pause(night(0) + kHour, store::kEndless);
+  Nightly resumed = stale;
+  resumed.resume(night(0) + (2 * kHour));
+  stale.refuse(night(2));
+  const Time now = night(2) + kHour;
+  const Job job = test::merged(
+      {stale.server.read(now), test::failed_copy(), resumed.server.read(now)}, {}, now);
+  CHECK(job.schedule->due == night(1));
+  CHECK(is_overdue(job, kDefaultTolerance) == Answer::unknown);
 }
 
 TEST_CASE("a start that is cancelled on a server without the pause does not make its time due") {
