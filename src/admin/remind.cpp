@@ -62,41 +62,62 @@ void wait_for_quorum(const config::Config& config, client::BatchClient& client) 
   }
 }
 
-void filter_alerts(const config::Config& config, client::BatchClient& client,
-                   std::vector<inspect::Alert>& alerts, const job::Problems& problems) {
+/// Stores `alerts` and sets their `is_repeat`. Returns the votes; see client::vote_on_notices().
+std::vector<client::NoticeVote> vote(const config::Config& config, client::BatchClient& client,
+                                     const std::vector<inspect::Alert*>& alerts,
+                                     const std::set<std::size_t>& failing) {
+  if (alerts.empty()) return {};
   const std::string check = check_id(config);
   const std::int64_t now = os::wall_ms() / 1000;
   const std::int64_t interval = std::min(config.inspect.remind->ms() / 1000, kForever);
   const std::int64_t quiet = interval - std::min(interval / 100, kStartJitter);
   const std::string run = os::random_id();
-  std::vector<inspect::Alert*> stored;
   std::vector<store::NoticeRequest> requests;
-  for (inspect::Alert& alert : alerts) {
-    if (alert.topic.empty()) continue;
-    stored.push_back(&alert);
-    const std::uint64_t cause = store::stable_hash(check + ' ' + alert.topic);
+  for (const inspect::Alert* const alert : alerts) {
+    const std::uint64_t cause = store::stable_hash(check + ' ' + alert->topic);
     requests.push_back(
-        {.key = alert.job.value_or(check_key(config)),
+        {.key = alert->job.value_or(check_key(config)),
          .notice = {.cause = fmt::format("remind:{:016x}", cause), .time = now},
-         .candidate = {now + (alert.topic == inspect::kFirstCheck ? kForever : quiet), run},
-         .since = alert.since});
+         .candidate = {now + (alert->topic == inspect::kFirstCheck ? kForever : quiet), run},
+         .since = alert->since});
   }
+  std::vector<client::NoticeVote> votes =
+      client::vote_on_notices(client, requests, config.servers.urls.size(), failing);
+  for (std::size_t i = 0; i < votes.size(); ++i) alerts[i]->is_repeat = !votes[i].is_reporter;
+  return votes;
+}
+
+/// Stores the alert kFirstCheck, and removes it unless it applies. This write also finds the
+/// servers that can be read but not written; they get an alert, and are added to `failing`.
+void store_first_check(const config::Config& config, client::BatchClient& client,
+                       std::vector<inspect::Alert>& alerts, std::set<std::size_t>& failing) {
+  const auto first = std::ranges::find(alerts, inspect::kFirstCheck, &inspect::Alert::topic);
+  if (first == alerts.end()) return;
+  const client::NoticeVote result = vote(config, client, {&*first}, failing).front();
+  if (!result.is_stored) {
+    first->text = fmt::format(
+        "cannot store the state of --remind, so every check prints this: {}; see --check, and "
+        "PERMISSIONS in redlock-run-servers(7)",
+        result.errors.rbegin()->second);
+    return;
+  }
+  if (first->is_repeat) alerts.erase(first);
+  for (const auto& [index, error] : result.errors) {
+    if (failing.insert(index).second)
+      alerts.push_back(inspect::server_alert(config.servers.urls[index], error));
+  }
+}
+
+void filter_alerts(const config::Config& config, client::BatchClient& client,
+                   std::vector<inspect::Alert>& alerts, const job::Problems& problems) {
   std::set<std::size_t> failing;
   for (const job::Problem& problem : problems) failing.insert(problem.server_index);
-  const std::vector<client::NoticeVote> votes =
-      client::vote_on_notices(client, requests, config.servers.urls.size(), failing);
-  for (std::size_t i = 0; i < votes.size(); ++i) {
-    stored[i]->is_repeat = !votes[i].is_reporter;
-    if (stored[i]->topic != inspect::kFirstCheck) continue;
-    if (!votes[i].error.empty()) {
-      stored[i]->text =
-          "cannot store the state of --remind, so every check prints this: " + votes[i].error +
-          "; see --check, and PERMISSIONS in redlock-run-servers(7)";
-    } else if (stored[i]->is_repeat) {
-      stored[i]->text.clear();
-    }
+  store_first_check(config, client, alerts, failing);
+  std::vector<inspect::Alert*> others;
+  for (inspect::Alert& alert : alerts) {
+    if (!alert.topic.empty() && alert.topic != inspect::kFirstCheck) others.push_back(&alert);
   }
-  std::erase_if(alerts, [](const inspect::Alert& alert) { return alert.text.empty(); });
+  vote(config, client, others, failing);
 }
 
 }  // namespace

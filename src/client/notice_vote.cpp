@@ -11,21 +11,37 @@
 namespace redlock::client {
 namespace {
 
+/// Follows the reporter in a copy: a notice that was restored on a server that lacked it.
+constexpr char kCopySuffix = '+';
+
+using Requests = std::vector<store::NoticeRequest>;
+/// The requests for each server, by its index.
+using RequestsByServer = std::vector<Requests>;
+
+struct NoticeReply {
+  /// The reporter that the server has named, without kCopySuffix; nullopt after an error.
+  std::optional<store::Reporter> reporter = {};
+  bool is_copy = false;
+  std::optional<redis::Failure> error = {};
+};
+
 class NoticeUpdate : public Pipeline {
  public:
-  NoticeUpdate(const std::vector<store::NoticeRequest>& requests, std::size_t /*index*/)
-      : Pipeline(Routing::follow), reporters(requests.size()), errors(requests.size()) {
-    for (std::size_t i = 0; i < requests.size(); ++i) {
-      send(store::notice_command(requests[i]), [this, i](const redis::Reply& reply) {
-        reporters[i] = store::parse_reporter(reply);
-        if (!reporters[i]) errors[i] = redis::classify_unexpected(reply);
-      });
+  NoticeUpdate(const RequestsByServer& requests, std::size_t index)
+      : Pipeline(Routing::follow), replies(requests[index].size()) {
+    for (std::size_t i = 0; i < replies.size(); ++i) {
+      send(store::notice_command(requests[index][i]),
+           [&own = replies[i]](const redis::Reply& reply) {
+             own.reporter = store::parse_reporter(reply);
+             if (!own.reporter) own.error = redis::classify_unexpected(reply);
+             own.is_copy = own.reporter && own.reporter->run.ends_with(kCopySuffix);
+             if (own.is_copy) own.reporter->run.pop_back();
+           });
     }
   }
 
-  /// For each request, the reporter that this server has named, or the error that it has returned.
-  std::vector<std::optional<store::Reporter>> reporters;
-  std::vector<std::optional<redis::Failure>> errors;
+  /// One for each request.
+  std::vector<NoticeReply> replies;
 };
 
 /// The request that replaces the reporter and the quiet period of the cause in `request`. Its
@@ -38,35 +54,57 @@ store::NoticeRequest correction_of(const store::NoticeRequest& request,
           .since = std::numeric_limits<std::int64_t>::max()};
 }
 
+/// Whether some server has taken `candidate`, and the others have only copies of earlier notices.
+/// Every server has then lost its data since the last report.
+bool has_only_copies(const std::list<NoticeUpdate>& updates, std::size_t position,
+                     const store::Reporter& candidate) {
+  bool is_taken = false;
+  for (const NoticeUpdate& update : updates) {
+    const NoticeReply& reply = update.replies[position];
+    if (!reply.reporter || reply.is_copy) continue;
+    if (reply.reporter != candidate) return false;
+    is_taken = true;
+  }
+  return is_taken;
+}
+
 }  // namespace
 
-std::vector<NoticeVote> vote_on_notices(BatchClient& client,
-                                        const std::vector<store::NoticeRequest>& requests,
+std::vector<NoticeVote> vote_on_notices(BatchClient& client, const Requests& requests,
                                         std::size_t servers, const std::set<std::size_t>& failing) {
-  const std::list<NoticeUpdate> updates = client.query<NoticeUpdate>(Scope::one, requests);
+  const std::list<NoticeUpdate> updates =
+      client.query<NoticeUpdate>(Scope::one, RequestsByServer(servers, requests));
   std::vector<NoticeVote> votes(requests.size());
-  std::vector<store::NoticeRequest> corrections;
+  RequestsByServer corrections(servers);
   for (std::size_t i = 0; i < requests.size(); ++i) {
     const store::Reporter& candidate = requests[i].candidate;
     std::vector<std::optional<store::Reporter>> replies;
-    bool is_stored = false;
     for (const NoticeUpdate& update : updates) {
-      const std::optional<store::Reporter>& reply = update.reporters[i];
-      if (reply || !failing.contains(update.server_index)) replies.push_back(reply);
-      is_stored = is_stored || reply;
-      if (const auto& failure = update.errors[i] ? update.errors[i] : update.failure)
-        votes[i].error = update.server + ": " + failure->reason;
+      const NoticeReply& reply = update.replies[i];
+      if (reply.reporter || !failing.contains(update.server_index))
+        replies.push_back(reply.reporter);
+      const std::optional<redis::Failure>& failure = reply.error ? reply.error : update.failure;
+      if (failure) votes[i].errors[update.server_index] = update.server + ": " + failure->reason;
     }
-    const auto failures = std::count(replies.begin(), replies.end(), std::nullopt);
-    if (is_stored && std::cmp_less(failures, core::quorum_of(servers))) votes[i].error.clear();
-    const store::Reporter reporter = core::select_reporter(candidate, replies, servers);
+    const auto failures =
+        static_cast<std::size_t>(std::count(replies.begin(), replies.end(), std::nullopt));
+    votes[i].is_stored = failures < std::min(replies.size(), core::quorum_of(servers));
+    const store::Reporter reporter = has_only_copies(updates, i, candidate)
+                                         ? candidate
+                                         : core::select_reporter(candidate, replies, servers);
     votes[i].is_reporter = reporter == candidate;
-    // If another process is the reporter, overwrite our candidate on the servers that took it, as
-    // after a restart. If quiet periods ended at different times, nobody might win a quorum again.
-    if (reporter != candidate && std::ranges::count(replies, std::optional(candidate)) > 0)
-      corrections.push_back(correction_of(requests[i], reporter));
+    // The reporter overwrites the copies. Any other process overwrites its own candidate, as on a
+    // restarted server: if quiet periods ended at different times, nobody might win a quorum again.
+    store::Reporter stored = reporter;
+    if (!votes[i].is_reporter) stored.run += kCopySuffix;
+    for (const NoticeUpdate& update : updates) {
+      const NoticeReply& reply = update.replies[i];
+      if (votes[i].is_reporter ? reply.is_copy : reply.reporter == candidate)
+        corrections[update.server_index].push_back(correction_of(requests[i], stored));
+    }
   }
-  if (!corrections.empty()) client.query<NoticeUpdate>(Scope::one, corrections);
+  if (!std::ranges::all_of(corrections, &Requests::empty))
+    client.query<NoticeUpdate>(Scope::one, corrections);
   return votes;
 }
 

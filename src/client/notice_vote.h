@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstddef>
+#include <map>
 #include <set>
 #include <string>
 #include <vector>
@@ -14,12 +15,14 @@ namespace redlock::client {
 struct NoticeVote {
   /// The candidate of the request has to report the notice. Also true if no server has replied.
   bool is_reporter = true;
-  /// "SERVER: REASON" if all servers, or a quorum, have failed to store the notice; otherwise
-  /// empty.
-  std::string error = {};
+  /// "SERVER: REASON" for each server that has failed to store the notice, by its index.
+  std::map<std::size_t, std::string> errors = {};
+  /// False if no server has stored the notice, or if a quorum has failed to.
+  bool is_stored = false;
 };
 
 /// Returns one vote for each request; see core::select_reporter() for the rule and for `servers`.
+/// A notice survives the loss of a server's data, but is reported again once all have lost it.
 /// `failing` has the indexes of servers that have just failed. If they fail again, they count as
 /// not asked, so that a server that is down does not vote for every candidate.
 std::vector<NoticeVote> vote_on_notices(BatchClient& client,

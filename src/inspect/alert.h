@@ -9,6 +9,8 @@
 
 #include "base/strong.h"
 #include "job/problem.h"
+#include "redis/url.h"
+#include "report/format.h"
 
 namespace redlock::inspect {
 
@@ -31,7 +33,14 @@ struct Alert {
   bool is_repeat = false;
 };
 
-/// Sets `is_repeat`, and removes kFirstCheck unless it applies. Gets the servers that have failed.
+/// The alert about a failed server, if a quorum remains. `error` is "SERVER: REASON".
+inline Alert server_alert(const redis::Url& url, const std::string& error) {
+  return {report::strip_trailing_period(error) + "; the other servers still form a quorum",
+          url.display()};
+}
+
+/// Sets `is_repeat`, removes kFirstCheck unless it applies, and adds the servers that refuse
+/// writes. Gets the servers that have failed.
 using AlertFilter = std::function<void(std::vector<Alert>&, const job::Problems&)>;
 
 }  // namespace redlock::inspect

@@ -39,6 +39,13 @@ std::string no_success_text(const job::RunHistory& history, Duration within) {
                      format_duration(*history.success_age));
 }
 
+/// The Alert::since of a job that has had a problem since `since`, and has needed a success by
+/// `deadline`. A run that lasts too long is the same problem each time, even if it then succeeds.
+std::int64_t problem_start(const job::Job& job, std::int64_t since, std::int64_t deadline) {
+  const job::Run* const running = job.history.running();
+  return running != nullptr && running->started < deadline ? 0 : since;
+}
+
 }  // namespace
 
 bool MonitoringCheck::applies_to(const job::Job& job) const {
@@ -62,10 +69,11 @@ void MonitoringCheck::add_within(const job::Job& job) {
     const std::string age = format_duration(*job.history.success_age);
     return add_line(job, 0, with_semicolons({"succeeded " + age + " ago", pause}));
   }
+  const std::int64_t success = job.last_success().value_or(0);
   add_line(job, succeeded == job::Answer::no ? kExitCheckFailed : config::kExitUnavailable,
            with_semicolons({no_success_text(job.history, within), running_text(job),
                             last_run_text(job), pause}),
-           job.last_success().value_or(0));
+           problem_start(job, success, success + (within.ms() / 1000)));
 }
 
 void MonitoringCheck::add_overdue(const job::Job& job) {
@@ -97,13 +105,10 @@ void MonitoringCheck::add_overdue(const job::Job& job) {
                     with_semicolons({"not overdue", job.pause ? pause : due, running_text(job),
                                      alternation_text(job)}));
   }
-  // A run that lasts too long is the same problem each time, even if it succeeds in between.
-  const job::Run* const running = job.history.running();
-  const bool overruns = running != nullptr && running->started < job.schedule->due;
   add_line(job, kExitCheckFailed,
            with_semicolons({overdue_text(job), due, running_text(job), last_run_text(job), pause,
                             alternation_text(job)}),
-           overruns ? 0 : job.schedule->due);
+           problem_start(job, job.schedule->due, job.schedule->due));
 }
 
 void MonitoringCheck::add_line(const job::Job& job, int code, const std::string& text,
@@ -140,8 +145,7 @@ void MonitoringCheck::add_summary(const job::Problems& problems, Log& log) {
       log.warning(problem.text());
       continue;
     }
-    alerts_.push_back({problem.text() + "; the other servers still form a quorum",
-                       config_.servers.urls[problem.server_index].display()});
+    alerts_.push_back(server_alert(config_.servers.urls[problem.server_index], problem.text()));
   }
   if (config_.inspect.remind) {
     alerts_.push_back({fmt::format("this check has no earlier state, because it is new or the "

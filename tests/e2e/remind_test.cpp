@@ -344,24 +344,28 @@ TEST_CASE("a five-minute job that takes six minutes causes two mails a day") {
 }
 
 TEST_CASE("a job that outlasts the tolerance in every run is one problem for the check") {
-  RedisServer server;
-  VirtualTime time(server);
-  cron(time, "job", "*/5 * * * *");
-  install_check(time);
-  std::vector<std::int64_t> mailed;
-  for (std::int64_t start = 5 * kMinute; start < kDay; start += 50 * kMinute) {
-    time.advance_to(start);
-    Pipe input;
-    Run run = start_long_run(time, "*/5 * * * *", input);
-    for (const std::string& mail : mails_at(time, start + 30 * kMinute, 1)) {
-      CHECK(contains(mail, "; running on "));
-      mailed.push_back(start / kMinute);
+  for (const char* const option : {"--overdue", "--within"}) {
+    CAPTURE(option);
+    const Args line{"-q", "--history", option, "15m", "--remind", "12h"};
+    RedisServer server;
+    VirtualTime time(server);
+    cron(time, "job", "*/5 * * * *");
+    install_check(time, line);
+    std::vector<std::int64_t> mailed;
+    for (std::int64_t start = 5 * kMinute; start < kDay; start += 50 * kMinute) {
+      time.advance_to(start);
+      Pipe input;
+      Run run = start_long_run(time, "*/5 * * * *", input);
+      for (const std::string& mail : mails_at(time, start + 30 * kMinute, 1, line)) {
+        CHECK(contains(mail, "; running on "));
+        mailed.push_back(start / kMinute);
+      }
+      time.advance_to(start + 46 * kMinute);
+      input.writer.reset();
+      CHECK_EXIT(run.wait(), exit_with(0));
     }
-    time.advance_to(start + 46 * kMinute);
-    input.writer.reset();
-    CHECK_EXIT(run.wait(), exit_with(0));
+    CHECK(mailed == std::vector<std::int64_t>{5, 755});
   }
-  CHECK(mailed == std::vector<std::int64_t>{5, 755});
 }
 
 TEST_CASE("runs that are too late are also reported twice a day, for each job") {
@@ -542,23 +546,59 @@ TEST_CASE("an empty server and a dead one cause neither further reports nor sile
   }
 }
 
-TEST_CASE("the state survives if the servers lose their data one after another") {
+TEST_CASE("servers that lose their data one after another are reported when the last one has") {
   Quorum quorum(3);
   VirtualTime time = time_of(quorum);
-  cron(time, "job", "30 * * * *", 1);
-  check_one_mail(mails_at(time, 20 * kMinute, 1), {"job: overdue by ", kNoState});
-  for (std::size_t i = 0; i < quorum.size(); ++i) {
-    const std::int64_t hour = static_cast<std::int64_t>(i + 1) * kHour;
-    quorum[i].kill9();
-    VirtualTime::restart_empty(quorum[i]);
+  cron(time, "monthly", kMonthly, 1);
+  cron(time, "hourly", "30 * * * *");
+  check_one_mail(mails_at(time, 20 * kMinute, 1), {"monthly: overdue by ", kNoState + "2 jobs"});
+  for (std::size_t restarts = 1; restarts <= 6; ++restarts) {
+    CAPTURE(restarts);
+    const std::int64_t hour = static_cast<std::int64_t>(restarts) * kHour;
+    quorum[restarts % 3].kill9();
+    VirtualTime::restart_empty(quorum[restarts % 3]);
     time.advance_to(hour);
-    cron(time, "job", "30 * * * *", 1);
-    const Mails mails = mails_at(time, hour + 20 * kMinute, 1);
-    CAPTURE(mails);
-    CHECK(std::ranges::none_of(mails, [](const auto& mail) { return contains(mail, kNoState); }));
-    // The last restart loses the first failure, so the job seems to have a new problem.
-    if (i < 2) CHECK(mails == Mails{});
+    cron(time, "hourly", "30 * * * *");
+    // The third restart loses the last record of the failed job.
+    const Mails mails = mails_at(time, hour + 20 * kMinute, restarts < 3 ? 1 : 0);
+    CHECK(mails == (restarts % 3 == 0 ? Mails{"redlock-run: " + kNoState + "1 job\n"} : Mails{}));
   }
+}
+
+TEST_CASE("a server of a quorum that refuses writes is reported like a dead one") {
+  Quorum quorum(3);
+  VirtualTime time = time_of(quorum);
+  cron(time, "job", kMonthly);
+  install_check(time);
+  // Advancing the time is a write too, so the server accepts writes between the checks.
+  const auto mails_without_writes = [&](std::int64_t seconds) {
+    time.advance_to(seconds);
+    quorum[1].command({"CONFIG", "SET", "min-replicas-to-write", "1"});
+    std::string output;
+    for (int host = 0; host < 2; ++host) {
+      const ProcessResult result = time.run(kCheck);
+      CHECK_EXIT(result, exit_with(0));
+      output += result.out + result.err;
+    }
+    quorum[1].command({"CONFIG", "SET", "min-replicas-to-write", "0"});
+    return output;
+  };
+  const std::string mail = mails_without_writes(kHour);
+  check_one_mail({mail}, {quorum[1].name()});
+  check_one_mail({mail}, {kStillQuorum});
+  CHECK(mails_without_writes(12 * kHour) == "");
+  CHECK(mails_without_writes(13 * kHour) == mail);
+  CHECK(mails_at(time, 26 * kHour, 0) == Mails{});
+}
+
+TEST_CASE("failed runs with --once-for do not displace the schedule of an overdue job") {
+  RedisServer server;
+  VirtualTime time(server);
+  cron(time, "job", kMonthly, 1);
+  check_one_mail(mails_at(time, kHour, 1), {"job: overdue by 1h", kNoState});
+  for (int i = 0; i < 70; ++i)
+    CHECK_EXIT(time.run({"--once-for", std::to_string(i), "job", "false"}), exit_with(1));
+  check_one_mail(mails_at(time, 14 * kHour, 1), {"job: overdue by 14h"});
 }
 
 /// Creates the user "reader", who may not write unless `may_write`, and returns its URL.
