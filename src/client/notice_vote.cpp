@@ -93,8 +93,9 @@ std::vector<NoticeVote> vote_on_notices(BatchClient& client, const Requests& req
                                          ? candidate
                                          : core::select_reporter(candidate, replies, servers);
     votes[i].is_reporter = reporter == candidate;
-    // The reporter overwrites the copies. Any other process overwrites its own candidate, as on a
-    // restarted server: if quiet periods ended at different times, nobody might win a quorum again.
+    // The reporter overwrites the copies. Any other process replaces its candidate with a copy
+    // wherever that was stored, for example on a restarted server. Otherwise the quiet periods of
+    // the servers would end at different times, and possibly no process would win a quorum again.
     store::Reporter stored = reporter;
     if (!votes[i].is_reporter) stored.run += kCopySuffix;
     for (const NoticeUpdate& update : updates) {

@@ -39,8 +39,8 @@ inline Alert server_alert(const redis::Url& url, const std::string& error) {
           url.display()};
 }
 
-/// Sets `is_repeat`, removes kFirstCheck unless it applies, and adds the servers that refuse
-/// writes. Gets the servers that have failed.
+/// Takes the servers that have already failed. Sets `is_repeat` of each alert, removes kFirstCheck
+/// unless it applies, and adds an alert for each server that refuses writes.
 using AlertFilter = std::function<void(std::vector<Alert>&, const job::Problems&)>;
 
 }  // namespace redlock::inspect
