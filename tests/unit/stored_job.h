@@ -274,7 +274,8 @@ class StoredJob {
     const auto scheduled = std::ranges::find_if(lines_, &Line::has_schedule);
     auto last = lines_.end();
     for (std::size_t count = lines_.size(); count > kRecordLines; --count) {
-      if ((--last)->is_archived && last != scheduled) last = lines_.erase(last);
+      --last;
+      if (last->is_archived && last != scheduled) last = lines_.erase(last);
     }
   }
 
