@@ -103,7 +103,7 @@ Time find_first_run(Schedule& schedule, const Job& job, const JobCopies& copies,
     first = std::min(first, event.first_time);
   }
   const bool is_full = std::ranges::count_if(events, &Event::counts) >= kFullRecord;
-  // A record that still has a success also has every run since then.
+  // A record that still has a success also has the first run with a schedule after it.
   if (!is_full || std::ranges::any_of(events, &Event::is_success)) return first;
   // A full record may have lost the first run. The history still has the time of its own first run,
   // so go back to just before the scheduled time of that.
