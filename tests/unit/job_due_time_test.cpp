@@ -7,117 +7,12 @@
 #include <vector>
 
 #include "job/job_state.h"
-#include "job/missed_times.h"
-#include "schedule/canonical_text.h"
-#include "schedule/cron.h"
-#include "schedule/occurrence.h"
-#include "unit/stored_job.h"
-#include "unit/stored_pause.h"
+#include "unit/nightly_job.h"
 
 TEST_SUITE_BEGIN("job.due_time");
 
-namespace redlock::job::due_time {
+namespace redlock::job::nightly {
 namespace {
-
-using store::RunState;
-using test::StoredRun;
-using Time = std::int64_t;
-
-constexpr Time kMinute = 60;
-constexpr Time kHour = 60 * kMinute;
-constexpr Time kDay = 24 * kHour;
-constexpr Time kTolerance = kDefaultTolerance.ms() / 1000;
-/// 2027-01-01T00:00Z
-constexpr Time kNewYear = 1'798'761'600;
-
-/// 02:00 UTC, `count` days after kNewYear.
-constexpr Time night(Time count) {
-  return kNewYear + (count * kDay) + (2 * kHour);
-}
-
-/// A job on one server. The public members apply to the following runs.
-class Nightly {
- public:
-  std::string expression = "0 2 * * *";
-  std::string zone = "UTC";
-  /// Replaces `zone` in the stored details.
-  std::optional<std::string> stored_zone;
-  Time skew = 0;
-  bool is_old_version = false;
-  test::StoredJob server;
-
-  void succeed(Time start, Time took = kMinute) { finish(run_at(start, took)); }
-  void fail(Time start, Time took = kMinute) { finish(run_at(start, took, RunState::failure)); }
-  /// Holds the lock for `took`, and records no end.
-  void hold(Time start, Time took = 1000 * kDay) {
-    REQUIRE(server.acquire(std::make_shared<StoredRun>(run_at(start, took))));
-  }
-  /// A run that a pause refuses, or else --max-delay.
-  void refuse(Time start) {
-    StoredRun run = run_at(start, 0);
-    run.is_late = true;
-    server.acquire(std::make_shared<StoredRun>(run));
-  }
-  void execute(const test::PauseCommand& command) {
-    command.execute(server, command.target(at(command.now)));
-  }
-  void pause(Time start, Time end) { execute({"*", start, end}); }
-  void pause_by_name(Time start, Time end) { execute({"", start, end}); }
-  void resume(Time now) { execute({"*", now}); }
-  /// A pause by version 1.0.0, which writes no mark.
-  void pause_without_mark(Time start, Time end) { server.pause("", start, end); }
-
-  /// A run without --schedule.
-  StoredRun manual_run(Time start, Time took) {
-    return {.number = ++count_, .start = start, .skew = skew, .end = start + took};
-  }
-
-  StoredRun run_at(Time start, Time took, RunState result = RunState::success) {
-    const schedule::Expression cron = schedule::parse_cron(expression).value();
-    const schedule::Occurrence occurrence =
-        schedule::current_occurrence(cron, schedule::shared_zone(zone).value(), start + skew);
-    StoredRun run = manual_run(start, took);
-    run.occurrence = occurrence.id;
-    run.result = result;
-    run.is_old = is_old_version;
-    if (!is_old_version)
-      run.details = {schedule::canonical_text(cron), stored_zone.value_or(zone), occurrence.due,
-                     occurrence.next_due};
-    return run;
-  }
-
-  void finish(const StoredRun& run) {
-    const auto stored = std::make_shared<StoredRun>(run);
-    REQUIRE(server.acquire(stored));
-    server.release(stored);
-  }
-
-  Job at(Time now) const { return test::merged({server.read(now)}, {}, now); }
-  Time due(Time now) const { return at(now).schedule.value().due; }
-  Answer overdue(Time now) const { return is_overdue(at(now), kDefaultTolerance); }
-  std::string state(Time now) const { return name_of(state_of(at(now), kDefaultTolerance)); }
-
- private:
-  std::uint32_t count_ = 0;
-};
-
-/// A job that has succeeded at night(0).
-Nightly healthy() {
-  Nightly job;
-  job.succeed(night(0));
-  return job;
-}
-
-/// The missed times as `FIRST-LAST:COUNT `, in days for night(). Skipped ones are in parentheses.
-std::string gaps_of(const Nightly& job, Time now) {
-  std::string text;
-  for (const MissedTimes& gap : missed_times(job.at(now), kDefaultTolerance)) {
-    const std::string range = fmt::format("{}-{}:{}", (gap.first - night(0)) / kDay,
-                                          (gap.last - night(0)) / kDay, gap.count);
-    text += gap.is_paused ? "(" + range + ") " : range + " ";
-  }
-  return text;
-}
 
 TEST_CASE("a job that stops is ok, then late, and missed after the tolerance") {
   const Nightly job = healthy();
@@ -751,48 +646,6 @@ TEST_CASE("without a quorum of histories or records, the answer is unknown") {
   }
 }
 
-TEST_CASE("missed times are those without a start, outside of a success and the tolerance") {
-  Nightly job = healthy();
-  job.fail(night(3) - 4);
-  job.succeed(night(5) + kHour, kDay);
-  CHECK(gaps_of(job, night(7) + kTolerance) == "4-4:1 1-2:2 ");
-  CHECK(gaps_of(job, night(7) + kTolerance + 1) == "7-7:1 4-4:1 1-2:2 ");
-}
-
-TEST_CASE("times before the last change of the schedule are not listed as missed") {
-  Nightly job = healthy();
-  job.expression = "0 2 * 1 *";
-  job.succeed(night(3));
-  CHECK(gaps_of(job, night(5) + kHour) == "4-5:2 ");
-}
-
-TEST_CASE("the times of one gap are listed as skipped inside a pause, and as missed outside") {
-  Nightly job = healthy();
-  job.pause(night(1) + kHour, night(3) + kHour);
-  job.pause(night(6) - kMinute, night(6) + kMinute);
-  CHECK(gaps_of(job, night(6) + 1) == "(6-6:1) 4-5:2 (2-3:2) 1-1:1 ");
-  job.succeed(night(8));
-  CHECK(gaps_of(job, night(8) + kHour) == "7-7:1 (6-6:1) 4-5:2 (2-3:2) 1-1:1 ");
-}
-
-TEST_CASE("a time that is run after its pause is not listed as skipped") {
-  Nightly job = healthy();
-  job.pause(night(1) - kHour, night(2) + kHour);
-  job.succeed(night(2) + (2 * kHour));
-  CHECK(gaps_of(job, night(3)) == "(1-1:1) ");
-}
-
-TEST_CASE("missed times are listed after the history has expired, and counted up to a limit") {
-  Nightly job;
-  job.expression = "* * * * *";
-  job.succeed(night(0), 1);
-  const std::vector<MissedTimes> gaps = missed_times(job.at(night(100)), Duration());
-  REQUIRE(gaps.size() == 1);
-  CHECK(gaps[0].first == night(0) + kMinute);
-  CHECK(gaps[0].last == night(100) - kMinute);
-  CHECK(gaps[0].count == kMaxMissedCount);
-}
-
 TEST_CASE("extreme stored numbers do not overflow") {
   // The sanitizers make this fail. It uses an entry of the record that the history lacks.
   const std::vector<Time> numbers = {std::numeric_limits<Time>::min(), 1 - (Time{1} << 48U), 0,
@@ -821,36 +674,7 @@ TEST_CASE("extreme stored numbers do not overflow") {
   }
 }
 
-TEST_CASE("parse_marks reads each mark, and skips malformed and unknown ones") {
-  const store::Marks marks = store::parse_marks(
-      "\tcancelled 0.0@schedule 5 10 schedule=0 2 * * *;zone=UTC;due=7;next=8"
-      "\tcancelled 0.0@later 11 11 x\tcancelled 0.0@paused 12 12 due=9"
-      "\tcancelled 0.0@pause_end 13 13 20 13 2 3 4 12 20"
-      "\tcancelled 0.0@acknowledged 9 14 15");
-  CHECK(marks.schedule.value().first_time == 5);
-  CHECK(marks.schedule->time == 10);
-  CHECK(marks.schedule->details.schedule == "0 2 * * *");
-  CHECK(marks.schedule->details.next_due == 8);
-  CHECK(marks.paused.value().details.due == 9);
-  CHECK(marks.pauses.value().time == 13);
-  CHECK(marks.pauses->unknown_until == 2);
-  REQUIRE(marks.pauses->periods.size() == 2);
-  CHECK(marks.pauses->periods[0].begin == 3);
-  CHECK(marks.pauses->periods[1].end == 20);
-  CHECK(marks.acknowledged.value().failures == 14);
-  CHECK(marks.acknowledged->misses == 15);
-  const store::Marks old = store::parse_marks("\tcancelled 0.0@pause_end 13 13 inf 13");
-  CHECK(old.pauses.value().periods.at(0).end == store::kEndless);
-  for (const char* text :
-       {"", "\t\t", "\tcancelled 0.0@pause_end 13 13", "\tcancelled 0.0@paused 1 -1 x",
-        "\tcancelled 0.0@pause_end 13 13 soon", "\tcancelled 0.0@pause_end 13 13 20 13 0 12",
-        "\tcancelled 0.0@schedule x y", "\tcancelled 0.0@paused 1 99999999999999999999 due=1"}) {
-    const store::Marks none = store::parse_marks(text);
-    CHECK_FALSE((none.schedule || none.paused || none.pauses));
-  }
-}
-
 }  // namespace
-}  // namespace redlock::job::due_time
+}  // namespace redlock::job::nightly
 
 TEST_SUITE_END();
