@@ -34,7 +34,6 @@ void apply_schedule(config::LockConfig& lock, const std::string& text, config::G
         "--schedule: daylight saving time skips every scheduled time in this zone; use another "
         "hour, or UTC");
   }
-  const Duration until_next = Duration::milliseconds(current.next_due * 1000 - now_ms);
   lock.occurrence.id = current.id;
   lock.occurrence.details = {.schedule = schedule::canonical_text(expression),
                              .zone = schedule::zone_name(cron_tz, get_env("TZ")),
@@ -42,8 +41,6 @@ void apply_schedule(config::LockConfig& lock, const std::string& text, config::G
                              .next_due = current.next_due,
                              .has_systemd_dst = expression.dst_rule == schedule::DstRule::systemd};
   lock.occurrence.either_day_time = schedule::find_either_day_time(expression, zone, now);
-  lock.occurrence.limits_wait = lock.wait > until_next;
-  if (lock.occurrence.limits_wait) lock.wait = until_next;
 }
 
 }  // namespace

@@ -214,7 +214,7 @@ std::variant<config::Config, Information, UsageError> parse_options(
     const std::int64_t now_ms = os::wall_ms();
     resolve_occurrence(settings, get_env, now_ms);
     resolve_timing(settings);
-    settings.lock.outage_limit = outage_limit(settings, now_ms);
+    settings.lock.limits = wait_limits(settings, now_ms);
     // Check the operands last: if an option took NAME as its value, that is the error to report.
     if (settings.action == config::Action::run) {
       // Leave the report files alone after an error from here on, because NAME may be wrong.

@@ -49,16 +49,16 @@ struct Settings : config::Config {
 /// files, so that a wrong path is reported before a server is contacted.
 void resolve_servers(Settings& settings, config::GetEnv get_env);
 
-/// Completes `settings.lock.occurrence`, and shortens the wait to end when the next occurrence is
-/// due. `now_ms` counts from the epoch. Calls fail() for invalid input.
+/// Completes `settings.lock.occurrence`. `now_ms` counts from the epoch. Calls fail() for invalid
+/// input.
 void resolve_occurrence(Settings& settings, config::GetEnv get_env, std::int64_t now_ms);
 
 /// Sets the timing and the minimum uptime; the servers must be resolved. Calls fail() if the
 /// options do not fit into the TTL, and names a TTL into which they do.
 void resolve_timing(Settings& settings);
 
-/// Computes LockConfig::outage_limit at `now_ms`. The servers and the occurrence must be resolved.
-Duration outage_limit(const Settings& settings, std::int64_t now_ms);
+/// The limits of a run that starts at `now_ms`. The servers and the occurrence must be resolved.
+core::WaitLimits wait_limits(const Settings& settings, std::int64_t now_ms);
 
 /// Checks the operands of a run; `line` must have a NAME. Calls fail() only if COMMAND could not be
 /// executed anyway, and otherwise adds to `settings.warnings`.

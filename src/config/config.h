@@ -14,6 +14,7 @@
 #include "config/exit_code.h"
 #include "core/stop_sequence.h"
 #include "core/timing_limits.h"
+#include "core/wait_limits.h"
 #include "redis/server_config.h"
 #include "schedule/day_fields.h"
 #include "store/occurrences.h"
@@ -57,8 +58,6 @@ struct OccurrenceConfig {
   std::uint32_t max_starts = 0;
   /// --max-delay, counted from `details.due`. Infinite without --schedule.
   Duration max_delay = Duration::infinite();
-  /// LockConfig::wait was shortened to end when the next occurrence is due.
-  bool limits_wait = false;
   /// The schedule and the times of the occurrence; set only by --schedule.
   store::StartDetails details = {};
   /// The scheduler may start the job more often than it is due: --max-delay is given, even as inf,
@@ -95,10 +94,9 @@ struct LockConfig {
   core::Timing timing;
   /// Servers started less than this ago do not vote for a new lock.
   Duration min_uptime;
-  /// How long to wait for a held lock (-w). Zero means do not wait.
+  /// The value of -w; zero without it. `limits` has the time that a run really waits.
   Duration wait;
-  /// How long a run retries unavailable servers, even after `wait`. Zero: only briefly.
-  Duration outage_limit;
+  core::WaitLimits limits;
   OnError on_error = OnError::fail;
   OnLost on_lost = OnLost::stop;
   /// Minimum hold times, counted from the acquisition. `once_per` applies only after a success.

@@ -162,7 +162,7 @@ void Lease::give_up(Refusal why) {
   if (why == Refusal::held || why == Refusal::contended) evidence_.prefer_confirmed();
   const std::optional<ServerReport>& report = last_held();
   context_.effects.emplace_back(GaveUp{.why = why,
-                                       .seen_held = report && report->may_be_held(now()),
+                                       .seen_held = evidence_.may_be_held(now()),
                                        .paused = report && report->holder.is_pause,
                                        .late = is_late()});
 }
@@ -176,7 +176,7 @@ void Lease::on(const Suspend& suspend) {
 void Lease::on(const TryAgain&) {
   if (state_ != State::suspended) {
     RR_ASSERT(state_ == State::holding || state_ == State::lost);
-    return fail_attempt({Refusal::unavailable, Retry::until_timeout, /*was_granted=*/true});
+    return fail_attempt({Refusal::unavailable, Retry::until_timeout, /*had_quorum=*/true});
   }
   // Without --wait, restart the timeout after a suspension. With it, the suspended time counts.
   if (!retry_.waits()) {
@@ -372,7 +372,7 @@ void Lease::on(const Tick&) {
       return evaluate_vote();
     // The time is up, so abort the attempt, and keep the refusal of the previous one.
     // HolderEvidence checks whether that is recent enough to be reported.
-    fail_attempt({retry_.refusal(), Retry::never});
+    fail_attempt({retry_.refusal(), Retry::until_timeout});
   } else if (state_ == State::backing_off && current_.backoff->end() <= now()) {
     if (retry_.give_up_at() <= now()) return finish_rollback();
     if (retry_.has_seen_outage()) release.repeat_failed(context_, occurrence_);

@@ -11,6 +11,7 @@
 #include "base/time.h"
 #include "core/requests.h"
 #include "core/timing_limits.h"
+#include "core/wait_limits.h"
 
 namespace redlock::core {
 
@@ -19,12 +20,8 @@ struct LeaseConfig {
   /// Maximum number of concurrent holders, each with its own key.
   std::uint32_t slots = 1;
   Timing timing;
-  /// How long to retry while the lock is unavailable; may be infinite. If zero, only inconclusive
-  /// attempts are repeated, for up to timing.connect_timeout.
-  Duration wait;
-  /// For this long after Begin, an attempt that fails for lack of servers is repeated, even after
-  /// `wait` and timing.connect_timeout. Permanent errors are not retried. May be zero or infinite.
-  Duration outage_limit = {};
+  /// They count from Begin. Permanent errors are not retried.
+  WaitLimits limits = {};
   /// Whether a waiter joins the wait queues. Otherwise it only polls, as in some tests.
   bool use_queue = true;
   /// Whether to reacquire the key if too many servers lose it during a lease.

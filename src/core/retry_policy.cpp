@@ -5,14 +5,16 @@ namespace {
 
 /// How long a run without --wait retries after an error that a quick restart would explain.
 constexpr Duration kBriefRetry = Duration::seconds(1);
-/// Without --wait, the last attempt begins within --connect-timeout and gets this much extra time
-/// to finish. The run then reports that attempt's error instead of a mere timeout.
+/// Except at the end of --wait, the last attempt begins within its limit and gets this much extra
+/// time to finish. The run then reports that attempt's error instead of a mere timeout.
 constexpr Duration kLastAttemptGrace = Duration::milliseconds(250);
 /// The longest backoff of a run without --wait or an outage limit, which retries only for seconds.
 constexpr Duration kMaxQuickBackoff = Duration::milliseconds(500);
 /// The longest backoff during an outage. It limits both the load on a server that has just
 /// returned and the delay of the job.
 constexpr Duration kMaxOutageBackoff = Duration::seconds(5);
+/// After an outage, the other runs have made their next attempt within this time.
+constexpr Duration kRecoveryTime = kMaxOutageBackoff + Duration::seconds(1);
 /// After kMaxRapidAttempts that each begin within kRapidAttemptInterval of the previous one, a
 /// backoff is mandatory. Otherwise a lock that is falsely reported free would cause a busy loop.
 constexpr Duration kRapidAttemptInterval = Duration::milliseconds(50);
@@ -44,17 +46,21 @@ bool is_definite(Refusal why) {
 }  // namespace
 
 void RetryPolicy::start(const LeaseContext& context) {
-  const LeaseConfig& config = context.config;
+  const WaitLimits& limits = context.config.limits;
   began_at_ = std::min(began_at_, context.now);
-  outage_deadline_ = began_at_ + config.outage_limit;
-  Duration timeout = config.timing.connect_timeout;
-  // If the outage limit, such as --max-delay, is shorter than --connect-timeout, the timeout is at
-  // most its default. It is not cut further, because even healthy servers may need that long.
-  if (config.outage_limit > Duration() && config.outage_limit < timeout)
-    timeout = std::min(timeout, kDefaultConnectTimeout);
-  const TimePoint last_attempt = std::max(context.now + timeout, outage_deadline_);
-  give_up_at_ = waits_ ? context.now + config.wait : last_attempt + kLastAttemptGrace;
+  outage_deadline_ = limits.outage.end(began_at_);
+  fallback_at_ = limits.fallback.end(began_at_);
+  const TimePoint last_attempt = std::max(limits.answer.end(context.now), outage_deadline_);
+  give_up_at_ = waits_ ? limits.lock.end(began_at_) : last_attempt + kLastAttemptGrace;
   failing_since_ = TimePoint::never();
+}
+
+TimePoint RetryPolicy::give_up_at() const {
+  return std::min(give_up_at_, fallback_at_ + kLastAttemptGrace);
+}
+
+TimePoint RetryPolicy::backoff_limit() const {
+  return std::min(waits_ ? give_up_at_ : retry_by_.value_or(give_up_at_), fallback_at_);
 }
 
 void RetryPolicy::count_attempt(Duration interval) {
@@ -77,10 +83,13 @@ void RetryPolicy::on_failure(const LeaseContext& context, const FailedAttempt& f
   if (retry == Retry::until_outage_limit) last = std::min(last, outage_deadline_);
   if (retry == Retry::briefly)
     last = std::min(last, std::max(outage_deadline_, failing_since_ + kBriefRetry));
-  retry_by_ = retry != Retry::never && now < last ? last : TimePoint::never();
+  retry_by_ = retry != Retry::never && now < last ? std::optional(last) : std::nullopt;
 
-  const bool is_outage = !failure.was_granted && waits_for_servers(now);
+  lacks_servers_ =
+      !failure.had_quorum && (refusal_ == Refusal::unavailable || refusal_ == Refusal::unconfirmed);
+  const bool is_outage = waits_for_servers(now);
   if (is_outage) has_seen_outage_ = true;
+  recovered_at_ = is_outage ? TimePoint::never() : std::min(recovered_at_, now);
   if (breaks_tie(context, evidence)) {
     skips_backoff_ = ++ties_ <= kMaxQuickTies && wins_tie(context, replies, keys);
     return;
@@ -101,6 +110,10 @@ NextStep RetryPolicy::decide(const LeaseContext& context, const AttemptReplies& 
   // Check for a success of the occurrence again, because a reply may have arrived in the rollback.
   if (occurrence.result() && refusal_ != Refusal::misconfigured) refusal_ = Refusal::already_done;
   if (is_definite(refusal_)) return refusal_;
+  if (fallback_at_ <= context.now) {
+    if (takes_fallback(context, evidence)) return Refusal::unavailable;
+    fallback_at_ = TimePoint::never();
+  }
 
   // Without --wait, give up if the lock is held, unless its holder may yet start our occurrence.
   const Starts starts = occurrence.other_starts(context, replies);
@@ -128,9 +141,20 @@ NextStep RetryPolicy::decide(const LeaseContext& context, const AttemptReplies& 
   return RetryNow{};
 }
 
+/// Whether giving up now lets COMMAND start without the lock; see Supervision::on(GaveUp).
+/// Otherwise the run waits as long as any other, because the servers may still give an answer.
+bool RetryPolicy::takes_fallback(const LeaseContext& context,
+                                 const HolderEvidence& evidence) const {
+  return lacks_servers_ && refusal_ == Refusal::unavailable && !context.is_late() &&
+         !evidence.may_be_held(context.now);
+}
+
 bool RetryPolicy::waits_for_servers(TimePoint now) const {
-  const bool lacks_servers = refusal_ == Refusal::unavailable || refusal_ == Refusal::unconfirmed;
-  return lacks_servers && may_retry() && now < outage_deadline_;
+  return lacks_servers_ && may_retry() && now < outage_deadline_;
+}
+
+bool RetryPolicy::had_recent_outage(TimePoint now) const {
+  return has_seen_outage_ && now < std::min(recovered_at_ + kRecoveryTime, outage_deadline_);
 }
 
 /// Whether the last vote was split, and the run IDs decide who retries first. Once the lock has had
@@ -145,7 +169,7 @@ Duration RetryPolicy::next_poll_interval(const LeaseContext& context, const Atte
   if (!waits_ && backoff > kMaxQuickBackoff)
     backoff = random_between(context.random, kMaxQuickBackoff / 2, kMaxQuickBackoff);
   if (!breaks_tie(context, evidence))
-    return had_recent_outage(context.now) ? std::max(backoff, outage_backoff(context)) : backoff;
+    return waits_for_servers(context.now) ? std::max(backoff, outage_backoff(context)) : backoff;
   if (wins_tie(context, replies, keys)) return backoff;
   Duration round_trip = kMinTieRoundTrip;
   for (const ServerState& server : context.servers)

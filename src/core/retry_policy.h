@@ -14,14 +14,14 @@ enum class Retry {
   never,               ///< the result is definite
   until_outage_limit,  ///< for servers that are below minimum uptime, or exceed --node-timeout
   briefly,        ///< 1 s, or until the outage limit, for an error that a restart would explain
-  until_timeout,  ///< until --connect-timeout or the outage limit, if nothing is known yet
+  until_timeout,  ///< until WaitLimits::answer or the outage limit, if nothing is known yet
 };
 
 struct FailedAttempt {
   Refusal why;
   Retry retry;
-  /// The lease was granted, but COMMAND could not start in time. That is not an outage.
-  bool was_granted = false;
+  /// A quorum has replied, so this is no outage, even if `why` is `unavailable`.
+  bool had_quorum = false;
 };
 
 struct RetryNow {};
@@ -34,10 +34,9 @@ class RetryPolicy {
 
  public:
   explicit RetryPolicy(const LeaseConfig& config)
-      : waits_(config.wait > Duration()), delay_(config.timing.ttl) {}
+      : waits_(!config.limits.lock.is_none()), delay_(config.timing.ttl) {}
 
-  /// Starts the time for acquiring the lock: --wait or, without it, --connect-timeout and the
-  /// outage limit. A later call starts it again, but does not extend the outage limit.
+  /// Starts the WaitLimits. A later call restarts only WaitLimits::answer.
   void start(const LeaseContext& context);
   /// Counts an attempt that begins `interval` after the previous one, for is_throttled().
   void count_attempt(Duration interval);
@@ -58,21 +57,23 @@ class RetryPolicy {
   Duration vote_duration() const { return vote_duration_; }
   /// Whether the run waits for another holder (--wait).
   bool waits() const { return waits_; }
-  TimePoint give_up_at() const { return give_up_at_; }
+  /// When the current attempt is aborted, and decide() may end the run.
+  TimePoint give_up_at() const;
   /// The latest time at which the backoff ends.
-  TimePoint backoff_limit() const { return waits_ ? give_up_at_ : retry_by_; }
+  TimePoint backoff_limit() const;
   /// Whether so many attempts have followed each other at once that a backoff is mandatory.
   bool is_throttled() const;
 
   /// Whether the last attempt has failed for lack of servers, and is repeated: an outage.
   bool waits_for_servers(TimePoint now) const;
   bool has_seen_outage() const { return has_seen_outage_; }
-  /// Whether this run has seen an outage, and its outage limit has not ended. Other runs may then
-  /// still be retrying, and have a key or a start from a request whose reply was lost.
-  bool had_recent_outage(TimePoint now) const { return has_seen_outage_ && now < outage_deadline_; }
+  /// Whether an outage has ended only seconds ago, within the outage limit. Other runs may not have
+  /// retried yet, and have a key or a start from a request whose reply was lost.
+  bool had_recent_outage(TimePoint now) const;
 
  private:
-  bool may_retry() const { return !retry_by_.is_never(); }
+  bool may_retry() const { return retry_by_.has_value(); }
+  bool takes_fallback(const LeaseContext& context, const HolderEvidence& evidence) const;
   bool breaks_tie(const LeaseContext& context, const HolderEvidence& evidence) const;
   Duration outage_backoff(const LeaseContext& context) const;
 
@@ -81,8 +82,10 @@ class RetryPolicy {
   TimePoint began_at_ = TimePoint::never();  ///< the first call of start()
   TimePoint outage_deadline_ = TimePoint::past();
   TimePoint give_up_at_ = TimePoint::never();
-  /// Without --wait: the latest start of the next attempt; never() if there is none.
-  TimePoint retry_by_ = TimePoint::never();
+  /// The end of WaitLimits::fallback; never() once it has passed without ending the run.
+  TimePoint fallback_at_ = TimePoint::never();
+  /// Without --wait: the latest start of the next attempt; nullopt if there is none.
+  std::optional<TimePoint> retry_by_;
   /// When the current series of Retry::briefly failures began; never() after any other failure.
   TimePoint failing_since_ = TimePoint::never();
   Refusal refusal_ = Refusal::unavailable;
@@ -90,7 +93,10 @@ class RetryPolicy {
   int rapid_attempts_ = 0;      ///< consecutive attempts, each begun right after the previous one
   int ties_ = 0;                ///< split votes for which breaks_tie() was true
   bool skips_backoff_ = false;  ///< the next attempt begins right after the rollback
+  bool lacks_servers_ = false;  ///< the last attempt has failed for lack of servers
   bool has_seen_outage_ = false;
+  /// When the first attempt after the last outage has failed; never() until then.
+  TimePoint recovered_at_ = TimePoint::never();
 };
 
 }  // namespace redlock::core

@@ -23,7 +23,8 @@ struct Timing {
   /// SIGKILL is sent this long before the lease can expire: the time a kernel may need to tear down
   /// a large process tree on a busy host.
   Duration kill_margin;
-  /// The budget for reaching the servers and getting a definite result, independent of the TTL.
+  /// The timeout for a lookup, and for a connection or reply outside of a run; independent of the
+  /// TTL. WaitLimits decides how long a run repeats its attempts.
   Duration connect_timeout = kDefaultConnectTimeout;
   /// --node-timeout was given, so a slower reply is a failure. Otherwise the timeout adapts.
   bool strict_node_timeout = false;

@@ -107,7 +107,8 @@ std::optional<FailedAttempt> check_occurrence(const Vote::Inputs& in) {
     // Retry after an outage: a run whose reply was lost may still cancel or complete its start.
     const bool has_unfinished =
         std::ranges::count(starts, Start::State::running, &Start::state) > 0;
-    if (has_unfinished && in.retry.had_recent_outage(context.now)) return kInconclusive;
+    if (has_unfinished && in.retry.had_recent_outage(context.now))
+      return {{Refusal::unavailable, Retry::until_timeout, /*had_quorum=*/true}};
     return {{Refusal::exhausted, Retry::never}};
   }
   if (is_free_too_late(in)) return {{Refusal::late, Retry::never}};

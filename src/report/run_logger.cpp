@@ -13,6 +13,7 @@
 #include <string_view>
 #include <utility>
 
+#include "base/assert.h"
 #include "base/duration.h"
 #include "base/printable.h"
 #include "core/incident.h"
@@ -24,7 +25,6 @@
 #include "report/holder_text.h"
 #include "report/incidents.h"
 #include "report/occurrence_text.h"
-#include "schedule/occurrence.h"
 #include "store/keys.h"
 #include "store/start_details.h"
 
@@ -55,6 +55,24 @@ std::string lost_key_text(core::Loss why, const LockKey& key) {
   return fmt::format(
       "either --break was used, or the key '{}' was deleted, or the server restarted without it",
       key.get());
+}
+
+/// What follows "gave up after 5s", unless the limit is obvious.
+const char* limit_text(core::WaitLimit::Source source) {
+  using enum core::WaitLimit::Source;
+  switch (source) {
+    case connect_timeout:
+      return " (--connect-timeout)";
+    case max_delay:
+      return " (--max-delay)";
+    case next_occurrence:
+      return " because the next occurrence is due";
+    case none:
+    case wait:
+    case schedule:
+      return "";
+  }
+  RR_UNREACHABLE();
 }
 
 }  // namespace
@@ -228,46 +246,36 @@ std::string RunLogger::describe_holder(TimePoint now) const {
          holder_text(run_.lease(), config_.lock.slot_keys, now);
 }
 
-std::string RunLogger::timeout_prefix(TimePoint now) const {
-  const Duration waited = now - started_at_;
-  if (config_.lock.occurrence.limits_wait && waited >= config_.lock.wait) {
-    return fmt::format("gave up after {} because the next occurrence is due: ",
-                       format_duration(waited));
-  }
-  if (run_.lease().is_late() && run_.lease().is_last_seen_held() && waited < config_.lock.wait)
-    return fmt::format("gave up after {} (--max-delay): ", format_duration(waited));
-  if (config_.lock.wait > Duration())
-    return fmt::format("gave up after {}: ", format_duration(waited));
-  const Duration timeout = server_timeout();
-  if (waited < timeout) return {};
-  const char* limit = "";
-  const std::int64_t next_due = config_.lock.occurrence.details.next_due;
-  if (timeout == config_.lock.timing.connect_timeout) {
-    limit = " (--connect-timeout)";
-  } else if (run_.lease().is_late()) {
-    limit = " (--max-delay)";
-  } else if (os::wall_ms() / 1000 + schedule::kLookAheadSeconds >= next_due) {
-    limit = " because the next occurrence is due";
-  }
-  return fmt::format("gave up after {}{}: ", format_duration(waited), limit);
+core::WaitLimit RunLogger::current_limit(bool is_held) const {
+  const core::WaitLimits& limits = config_.lock.limits;
+  return is_held && !limits.lock.is_none() ? limits.lock : limits.for_servers();
 }
 
-Duration RunLogger::server_timeout() const {
-  const config::LockConfig& lock = config_.lock;
-  if (lock.outage_limit > Duration()) return std::max(lock.outage_limit, lock.wait);
-  return lock.wait > Duration() ? lock.wait : lock.timing.connect_timeout;
+std::string RunLogger::timeout_prefix(TimePoint now) const {
+  const Duration waited = now - started_at_;
+  const bool is_held = run_.lease().is_last_seen_held();
+  const core::WaitLimit limit = current_limit(is_held);
+  const char* reason = "";
+  if (limit.has_passed(waited)) {
+    reason = limit_text(limit.source());
+  } else if (config_.lock.limits.lock.is_none()) {
+    return {};
+  } else if (is_held && run_.lease().is_late()) {
+    reason = limit_text(core::WaitLimit::Source::max_delay);
+  }
+  return fmt::format("gave up after {}{}: ", format_duration(waited), reason);
 }
 
 void RunLogger::log_outage(TimePoint now) {
   // Every run retries for this long without a message.
   constexpr Duration kBriefOutage = Duration::seconds(1);
-  const Duration timeout = server_timeout();
-  if (timeout <= kBriefOutage) return;
-  log_.warning(
-      fmt::format("{} for {}: {}",
-                  timeout.is_infinite() ? "waiting" : "waiting up to " + format_duration(timeout),
-                  servers_.size() == 1 ? "the server" : "a quorum of the servers",
-                  reasons_.of_refusal(true, now)));
+  const core::WaitLimit limit = current_limit(/*is_held=*/false);
+  if (limit.has_passed(kBriefOutage)) return;
+  const std::optional<Duration> span = limit.span();
+  log_.warning(fmt::format("{} for {}: {}",
+                           span ? "waiting up to " + format_duration(*span) : "waiting",
+                           servers_.size() == 1 ? "the server" : "a quorum of the servers",
+                           reasons_.of_refusal(true, now)));
 }
 
 void RunLogger::warn_about_long_wait() {
@@ -454,9 +462,8 @@ void RunLogger::log_progress(TimePoint now) {
   if (!log_.is_enabled(LogLevel::warning)) return;
   const std::optional<core::ServerReport>& report = run_.lease().last_held();
   const bool held = report && report->may_be_held(now) && run_.lease().is_last_seen_held();
-  const Duration timeout =
-      held && config_.lock.wait > Duration() ? config_.lock.wait : server_timeout();
-  const std::string limit = timeout.is_infinite() ? "" : " of " + format_duration(timeout);
+  const std::optional<Duration> span = current_limit(held).span();
+  const std::string limit = span ? " of " + format_duration(*span) : "";
   std::string why = held ? describe_holder(now) : reasons_.of_servers(true, now);
   if (why.empty()) why = describe_holder(now);
   const std::string text =

@@ -62,9 +62,9 @@ class RunLogger {
 
   // Waiting for the lock and acquiring it.
   std::string describe_holder(TimePoint now) const;
+  /// The limit that ends the wait if the lock stays held, or else if the servers stay unavailable.
+  core::WaitLimit current_limit(bool is_held) const;
   std::string timeout_prefix(TimePoint now) const;
-  /// How long after its start the run gives up if the servers stay unavailable.
-  Duration server_timeout() const;
   void log_outage(TimePoint now);
   void warn_about_long_wait();
   void log_ignored_options();

@@ -135,6 +135,34 @@ TEST_CASE("the wait for the servers ends at --max-delay with an error") {
   CHECK(contains(result.err, "connection refused"));
 }
 
+TEST_CASE("--on-error run starts COMMAND before --max-delay, in spite of longer limits") {
+  RedisServer hanging;
+  hanging.pause();
+  const ReservedPort port;
+  for (const std::string& url :
+       {hanging.url(), "redis://127.0.0.1:" + std::to_string(port.number())}) {
+    for (const char* limit : {"--connect-timeout", "-w"}) {
+      const OnceJob job({"-r", url, "--on-error", "run", limit, "1h"});
+      const ProcessResult result = nightly(job, {"-q", "--max-delay", "4s"}, NightlyZones()).run();
+      CHECK_EXIT(result, exit_with(0));
+      CHECK(contains(result.err, " (--max-delay): cannot get the lock"));
+      CHECK(job.starts() != "");
+    }
+  }
+}
+
+TEST_CASE("with an unlimited timeout, a run answers soon after its servers return") {
+  Quorum quorum(3, [](std::size_t) { return Quorum::Options{.persistent = true}; });
+  const OnceJob job(quorum.arguments());
+  Run holder = job.hold({"--ttl", "1h"});
+  REQUIRE(wait_until([&] { return quorum[0].exists(kJobKey) && quorum[1].exists(kJobKey); }));
+  for (const std::size_t i : {0U, 1U}) quorum[i].stop();
+  Run run = job.launch({"-n", "--connect-timeout", "inf", "--once-for", "1"}).start();
+  run.run_until([&run] { return contains(run.err(), "waiting for a quorum of the servers"); });
+  for (const std::size_t i : {0U, 1U}) quorum[i].restart();
+  CHECK_EXIT(run.wait(), exit_with(75));
+}
+
 // Launch::run() fails the test long before five minutes have passed.
 TEST_CASE("a late run and --on-error do not wait for the servers") {
   const ReservedPort port;

@@ -88,9 +88,9 @@ std::string LeaseText::common(const core::Lease& lease) {
   const auto& [state, context, current, retry, evidence, occurrence, ticket, suspending,
                found_key_missing] = lease;
   const auto& [config, random, now, late_at, attempt, servers, next_request, effects] = context;
-  const auto& [waits, delay, began_at, outage_deadline, give_up, retry_by, failing_since,
-               last_refusal, vote_duration, rapid_attempts, ties, skips_backoff, has_seen_outage] =
-      retry;
+  const auto& [waits, delay, began_at, outage_deadline, give_up, fallback_at, retry_by,
+               failing_since, last_refusal, vote_duration, rapid_attempts, ties, skips_backoff,
+               lacks_servers, has_seen_outage, recovered_at] = retry;
   const auto& [last_held, confirmed_holder, confirmed_at, first_held_at] = evidence;
   const auto& [result, has_result, is_exhausted, ignores_server_counts] = occurrence;
   const auto& [replies, vote, keys, renewal, release, backoff] = current;
@@ -113,9 +113,9 @@ std::string LeaseText::common(const core::Lease& lease) {
   RR_ASSERT(!suspending && state != LeaseState::suspended);  // nor is Suspend
   RR_ASSERT(hold_until == TimePoint::past());
   RR_ASSERT(late_at.is_never());  // the simulator covers --max-delay
-  // It also covers the outage limit. Without one, these members have no effect.
-  RR_ASSERT(config.outage_limit == Duration());
-  (void)std::tie(began_at, outage_deadline, has_seen_outage, waits);
+  // It also covers the outage limit and the fallback. Without them, these members have no effect.
+  RR_ASSERT(config.limits.outage.is_none() && fallback_at.is_never());
+  (void)std::tie(began_at, outage_deadline, lacks_servers, has_seen_outage, recovered_at, waits);
   if (config.once) {
     // Only these runs have an ID, and therefore break ties.
     if (state != LeaseState::releasing) write(text, static_cast<std::uint64_t>(ties));
@@ -127,11 +127,11 @@ std::string LeaseText::common(const core::Lease& lease) {
     RR_ASSERT(ties == 0 && !end && !result);
   }
   // The retry deadlines have no effect with an infinite wait.
-  if (config.wait.is_infinite()) {
+  if (config.limits.lock.is_unlimited()) {
     RR_ASSERT(give_up.is_never());
   } else {
     write(text, give_up, now);
-    write(text, retry_by, now);
+    write(text, retry_by.value_or(TimePoint::never()), now);
     write(text, failing_since, now);
     write_flags(text, {seen_held});
     if (config.once) write(text, first_held_at, now);

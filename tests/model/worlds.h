@@ -15,7 +15,7 @@ namespace redlock::model {
 inline Rules base_rules() {
   Rules rules;
   rules.lease.servers = kNodes;
-  rules.lease.wait = Duration::infinite();
+  rules.lease.limits.lock = core::WaitLimit::unlimited();
   // Notifications only affect when attempts start, and the model starts them at any time.
   rules.lease.use_queue = false;
   rules.lease.timing = {.ttl = core::kMinTtl,

@@ -50,19 +50,21 @@ void Host::begin(const Command& command) {
   ++world_.counts.runs;
   const core::Timing timing =
       command.ttl ? core::Timing::for_ttl(*command.ttl) : world_.plan.timing;
+  using Source = core::WaitLimit::Source;
   core::RunConfig config;
   config.lease = {.servers = links.size(),
                   .slots = world_.plan.slots,
                   .timing = timing,
-                  .wait = command.wait,
-                  .outage_limit = command.outage_limit,
+                  .limits = {.lock = {command.wait, Source::wait},
+                             .outage = {command.outage_limit, Source::schedule},
+                             .answer = {timing.connect_timeout, Source::connect_timeout}},
                   .min_hold = world_.plan.min_hold,
                   .id = run_name(run_id_),
                   .once = !command.occurrence.empty(),
                   .max_starts = command.max_starts};
   if (command.late_in) config.lease.late_at = local() + *command.late_in;
   if (world_.plan.broken.gives_up_early) {
-    config.lease.timing.connect_timeout = Duration::milliseconds(100);
+    config.lease.limits.answer = {Duration::milliseconds(100), Source::connect_timeout};
   }
   config.supervision.timing = timing;
   config.supervision.max_run = command.max_run;

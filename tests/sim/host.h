@@ -21,7 +21,7 @@ class World;
 
 /// One invocation of redlock-run.
 struct Command {
-  Duration wait = Duration::infinite();  ///< as in core::LeaseConfig
+  Duration wait = Duration::infinite();  ///< the value of -w
   Duration max_run = Duration::infinite();
   bool kill_after_signal = false;
   Job job;
@@ -31,7 +31,7 @@ struct Command {
   std::optional<Duration> ttl = {};
   /// The part of --max-delay that is left when the run begins; negative if it begins late.
   std::optional<Duration> late_in = {};
-  Duration outage_limit = {};  ///< as in core::LeaseConfig
+  Duration outage_limit = {};  ///< see core::WaitLimits::outage
 };
 
 class Host {

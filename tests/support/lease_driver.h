@@ -17,12 +17,17 @@ namespace redlock::test {
 
 inline constexpr TimePoint kStart = TimePoint::from_ns(1'000'000'000'000);
 
+/// The limit for `-w span`.
+inline core::WaitLimit waiting(Duration span) {
+  return {span, core::WaitLimit::Source::wait};
+}
+
 /// TTL 3 s: renewals every second, drift 32 ms, node timeout and margin 150 ms, kill_after 750 ms.
 /// Wait queues are disabled; core_queue_test.cpp covers them.
 inline core::LeaseConfig lease_config(std::size_t servers = 1, Duration wait = Duration()) {
   return {.servers = servers,
           .timing = core::Timing::for_ttl(Duration::seconds(3)),
-          .wait = wait,
+          .limits = {.lock = waiting(wait)},
           .use_queue = false};
 }
 

@@ -70,22 +70,6 @@ TEST_CASE("--max-delay has no limit by default, and is valid wherever --schedule
   CHECK(limit({"--max-delay", "1m", "--check"}) == Duration::seconds(60));
 }
 
-TEST_CASE("the wait ends when the next occurrence is due") {
-  variables = {{"CRON_TZ", "UTC"}};
-  const auto resolved = [](Duration wait) {
-    Settings settings;
-    settings.schedule = "0 9,12 * * *";
-    settings.lock.wait = wait;
-    resolve_occurrence(settings, fake_getenv, 11LL * 3'600'000 + 250);
-    return settings.lock;
-  };
-  CHECK(resolved(Duration()).occurrence.id == "1970-01-01T09:00");
-  CHECK(resolved(Duration()).wait == Duration());
-  CHECK(resolved(Duration::seconds(60)).wait == Duration::seconds(60));
-  CHECK(resolved(Duration::infinite()).wait == Duration::milliseconds(3'599'750));
-  CHECK(resolved(Duration::infinite()).occurrence.limits_wait);
-}
-
 TEST_CASE("the zone of a calendar expression overrides the environment") {
   variables = {{"CRON_TZ", "Asia/Tokyo"}};
   for (const auto& [text, due] : {std::pair("daily America/Lima", 5), {"daily", 15}}) {
@@ -95,58 +79,6 @@ TEST_CASE("the zone of a calendar expression overrides the environment") {
     CHECK(settings.lock.occurrence.details.due == due * 3600);
     CHECK(settings.lock.occurrence.details.zone == (due == 5 ? "America/Lima" : "Asia/Tokyo"));
   }
-}
-
-/// The outage limit in seconds of a run that starts `delay` seconds after midnight.
-std::int64_t outage_seconds(Settings settings, std::int64_t delay) {
-  variables = {{"CRON_TZ", "UTC"}};
-  resolve_occurrence(settings, fake_getenv, (86'400 + delay) * 1000);
-  return outage_limit(settings, (86'400 + delay) * 1000).ms() / 1000;
-}
-
-Settings with_schedule(const char* expression) {
-  Settings settings;
-  settings.schedule = expression;
-  return settings;
-}
-
-TEST_CASE("a scheduled run waits for its servers until five minutes after the scheduled time") {
-  Settings daily = with_schedule("@daily");
-  CHECK(outage_seconds(daily, -3) == 303);
-  CHECK(outage_seconds(daily, 60) == 240);
-  CHECK(outage_seconds(daily, 301) == 0);
-  daily.lock.wait = Duration::seconds(10);
-  CHECK(outage_seconds(daily, 0) == 300);
-  daily.connect_timeout = Duration::seconds(20);
-  CHECK(outage_seconds(daily, 0) == 20);
-  CHECK(outage_seconds(daily, 3600) == 20);
-}
-
-TEST_CASE("the wait for the servers ends at --max-delay and before the next occurrence") {
-  for (const std::optional<Duration> timeout :
-       {std::optional<Duration>(), {Duration::infinite()}}) {
-    Settings settings = with_schedule("* * * * *");
-    settings.connect_timeout = timeout;
-    CHECK(outage_seconds(settings, 10) == 45);
-    settings.max_delay = Duration::seconds(30);
-    CHECK(outage_seconds(settings, 10) == 20);
-    CHECK(outage_seconds(settings, 40) == 0);
-  }
-}
-
-TEST_CASE("other runs wait for their servers only with an explicit --connect-timeout") {
-  std::vector<Settings> runs(3, with_schedule("@daily"));
-  runs[0].servers.is_default = true;
-  runs[1].lock.on_error = config::OnError::skip;
-  runs[2].lock.on_error = config::OnError::run;
-  runs.emplace_back();
-  for (Settings& settings : runs) {
-    CHECK(outage_seconds(settings, 0) == 0);
-    settings.connect_timeout = Duration::seconds(60);
-    CHECK(outage_seconds(settings, 0) == 60);
-  }
-  runs.back().lock.wait = Duration::seconds(5);
-  CHECK(outage_seconds(runs.back(), 0) == 0);
 }
 
 }  // namespace

@@ -168,19 +168,6 @@ TEST_CASE("an unresponsive server gets the connect timeout, or exactly --wait if
   }
 }
 
-TEST_CASE("an unresponsive server gets the outage limit, but at least the default timeout") {
-  for (const Duration limit : {ms(2000), ms(55'000)}) {
-    core::LeaseConfig config = lease_config();
-    config.timing.connect_timeout = ms(300'000);
-    config.outage_limit = limit;
-    LeaseDriver d(config);
-    d.begin();
-    while (!only<GaveUp>(d.wake())) continue;
-    CHECK(d.now - kStart >= std::max(limit, ms(15'000)));
-    CHECK(d.now - kStart <= std::max(limit, ms(15'000)) + ms(310));
-  }
-}
-
 TEST_CASE("a connection error during an acquire is followed by a release of that attempt") {
   LeaseDriver d(lease_config());
   d.begin();

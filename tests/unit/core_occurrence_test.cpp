@@ -84,7 +84,7 @@ TEST_CASE("a waiter reads the record again if the holder changed before it subsc
 
 TEST_CASE("a short --wait neither skips the record of a slow server nor misses the job") {
   core::LeaseConfig config = once_config(3, 1);
-  config.wait = Duration::milliseconds(20);
+  config.limits.lock = test::waiting(Duration::milliseconds(20));
   LeaseDriver driver(config);
   driver.begin();
   driver.reply(0, with_starts({}));

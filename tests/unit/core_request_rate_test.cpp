@@ -79,7 +79,7 @@ TEST_CASE("the request rate is bounded for every combination of fixed replies") 
               config.servers = servers;
               config.slots = slots;
               config.timing = Timing::for_ttl(Duration::seconds(30));
-              config.wait = wait;
+              config.limits.lock = {wait, WaitLimit::Source::wait};
               const std::int64_t sent = requests(config, [&](RequestKind kind) {
                 const bool takes = kind == RequestKind::acquire || kind == RequestKind::heal;
                 return takes ? acquire : kind == RequestKind::release ? release : other;
@@ -103,7 +103,7 @@ TEST_CASE("the request rate is bounded for random replies") {
     config.servers = 1 + 2 * (rng() % 3);
     config.slots = 1 + static_cast<std::uint32_t>(rng() % 3);
     config.timing = Timing::for_ttl(Duration::seconds(30));
-    config.wait = rng() % 4 == 0 ? Duration() : Duration::infinite();
+    config.limits.lock = rng() % 4 == 0 ? WaitLimit() : WaitLimit::unlimited();
     config.retakes = rng() % 2 == 0;
     const std::int64_t sent = requests(
         config, [&rng](RequestKind) { return kReplyCodes[rng() % std::size(kReplyCodes)]; });

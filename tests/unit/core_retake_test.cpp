@@ -81,7 +81,7 @@ TEST_CASE("the lease is lost if another run acquired the key first") {
 
 TEST_CASE("a failed retake does not continue in the next attempt") {
   core::LeaseConfig config = retaking(1);
-  config.wait = Duration::infinite();
+  config.limits.lock = core::WaitLimit::unlimited();
   LeaseDriver d(config);
   lose_key(d, 1);
   REQUIRE(only<Lost>(d.held(0, ms(2000))));

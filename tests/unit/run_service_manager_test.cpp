@@ -71,7 +71,7 @@ Config options(Duration wait = Duration()) {
   Config options;
   options.lock.name = LockName("night\nly");
   options.lock.timing = lease_config(1).timing;
-  options.lock.wait = wait;
+  options.lock.limits.lock = test::waiting(wait);
   return options;
 }
 

@@ -1,0 +1,61 @@
+// Decides how long a run waits, from -w, --connect-timeout, --schedule, --max-delay and --on-error.
+// "Time limits" in redlock-run(1) has the same rules as a table.
+#include <algorithm>
+
+#include "cli/settings.h"
+#include "schedule/occurrence.h"
+
+namespace redlock::cli {
+namespace {
+
+using core::WaitLimit;
+using Source = WaitLimit::Source;
+
+/// By default, a scheduled run retries until this long after its scheduled time. That covers a
+/// reboot or a failover, and is well within the default tolerance of --overdue.
+constexpr Duration kScheduledOutageLimit = Duration::seconds(5LL * 60);
+/// --on-error run stops waiting this long before --max-delay, or halfway if that is later. The rest
+/// is needed to end the last attempt and to start COMMAND.
+constexpr Duration kFallbackLead = Duration::seconds(1);
+
+core::WaitLimits scheduled_limits(const Settings& settings, core::WaitLimits limits,
+                                  std::int64_t now_ms) {
+  const config::LockConfig& lock = settings.lock;
+  const store::StartDetails& times = lock.occurrence.details;
+  const Duration until_due = Duration::milliseconds(times.due * 1000 - now_ms);
+  const Duration until_next = Duration::milliseconds(times.next_due * 1000 - now_ms);
+  limits.lock = std::min(limits.lock, {until_next, Source::next_occurrence});
+
+  // Do not wait if --on-error has a fallback, or for the default server, which may be a mistake.
+  const bool waits = !settings.servers.is_default && lock.on_error == config::OnError::fail;
+  if (waits && !settings.connect_timeout)
+    limits.outage = {until_due + kScheduledOutageLimit, Source::schedule};
+
+  // After `useful`, COMMAND could not start any more, or a run for the next occurrence may have.
+  WaitLimit useful(until_next - Duration::seconds(schedule::kLookAheadSeconds),
+                   Source::next_occurrence);
+  if (!lock.occurrence.max_delay.is_infinite()) {
+    const Duration until_late = until_due + lock.occurrence.max_delay;
+    useful = std::min(useful, {until_late, Source::max_delay});
+    if (lock.on_error == config::OnError::run && until_late > Duration())
+      limits.fallback = {std::max(until_late - kFallbackLead, until_late / 2), Source::max_delay};
+  }
+  limits.outage = std::min(limits.outage, useful);
+  // Even healthy servers may need the default timeout to tell whether the occurrence is done.
+  limits.answer = std::min(limits.answer, std::max(useful, core::WaitLimits().answer));
+  return limits;
+}
+
+}  // namespace
+
+core::WaitLimits wait_limits(const Settings& settings, std::int64_t now_ms) {
+  core::WaitLimits limits{.lock = {settings.lock.wait, Source::wait}};
+  if (settings.connect_timeout)
+    limits.outage = limits.answer = {*settings.connect_timeout, Source::connect_timeout};
+  if (settings.schedule) return scheduled_limits(settings, limits, now_ms);
+  // With -w, add no time beyond it, because -w limits the whole wait, as in flock(1).
+  if (!limits.lock.is_none()) limits.outage = {};
+  return limits;
+}
+
+}  // namespace redlock::cli
