@@ -71,6 +71,18 @@ Refusal HolderEvidence::conclude(const LeaseContext& context, const AttemptRepli
   return is_stale ? Refusal::unavailable : refusal;
 }
 
+Refusal explain_lasting_outage(const LeaseContext& context) {
+  const auto prevents_quorum = [&context](ReplyCode code) {
+    const auto has_code = [&](std::size_t i) {
+      const ServerReport& report = context.servers[i].report;
+      return report.code_if_lasting.value_or(report.reply_code) == code;
+    };
+    return context.count(has_code) >= context.blocking_count();
+  };
+  if (prevents_quorum(ReplyCode::misconfigured)) return Refusal::misconfigured;
+  return prevents_quorum(ReplyCode::refused) ? Refusal::denied : Refusal::unavailable;
+}
+
 Duration max_evidence_age(const LeaseContext& context) {
   constexpr Duration kMinAge = Duration::seconds(1);  // allows for scheduling delays
   Duration round_trip;

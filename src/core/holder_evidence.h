@@ -47,6 +47,10 @@ class HolderEvidence {
   TimePoint first_held_at_ = TimePoint::never();
 };
 
+/// The reason to report after the servers have stayed unavailable: `misconfigured` or `denied` if
+/// errors that may mean this have lasted on enough of them, otherwise `unavailable`.
+Refusal explain_lasting_outage(const LeaseContext& context);
+
 /// The maximum age of a quorum's report of the holder at the end of the wait; an older one cannot
 /// make the result `held`. It allows for two attempts, each of up to two round trips.
 Duration max_evidence_age(const LeaseContext& context);

@@ -158,6 +158,7 @@ void Lease::give_up(Refusal why) {
   state_ = State::ended;
   // For a nested run, `misconfigured` means that the servers do not have the outer run's key.
   if (why == Refusal::misconfigured && config().joins_outer_lease) why = Refusal::not_joined;
+  if (why == Refusal::unavailable) why = explain_lasting_outage(context_);
   // Make last_held() the confirmed holder, which the report of a dropped occurrence names.
   if (why == Refusal::held || why == Refusal::contended) evidence_.prefer_confirmed();
   const std::optional<ServerReport>& report = last_held();

@@ -88,6 +88,7 @@ ServerReport LeaseContext::report_of(const CompletedRequest& reply, ServerReport
   report.holder = reply.outcome.holder;
   report.slot = slot_of(reply.request.attempt, config.slots);
   report.transient = reply.outcome.transient;
+  report.code_if_lasting = reply.outcome.code_if_lasting;
   report.reason = reply.outcome.reason;
   report.uptime_hidden = report.uptime_hidden || reply.outcome.uptime_hidden;
   report.overdue = false;

@@ -79,6 +79,8 @@ struct LeaseContext {
   Duration error_backoff() const;
   bool is_late() const { return now >= late_at; }
   std::size_t quorum() const { return quorum_of(servers.size()); }
+  /// How many servers it takes to prevent a quorum.
+  std::size_t blocking_count() const { return servers.size() - quorum() + 1; }
   /// How many servers satisfy `predicate`, which gets the index of each.
   template <class Predicate>
   std::size_t count(const Predicate& predicate) const {

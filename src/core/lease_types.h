@@ -170,6 +170,8 @@ struct ServerReport {
   /// The slot that the request was for, counted from 0.
   std::uint32_t slot = 0;
   bool transient = false;
+  /// Unlike `reply_code`, this is kept while the next attempt has no reply.
+  std::optional<ReplyCode> code_if_lasting;
   std::string reason;
   /// `reason` and `holder.token` of the previous attempt.
   std::string previous_reason;

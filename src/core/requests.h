@@ -151,6 +151,8 @@ struct Outcome {
   KeyHolder holder;
   /// failed, unknown: the cause is usually temporary (a timeout, LOADING, a failover).
   bool transient = false;
+  /// failed: `refused` or `misconfigured`, if the error means that unless it is temporary.
+  std::optional<ReplyCode> code_if_lasting;
   /// queue, if the reply is `held` or `gone`: our place in the wait queue.
   QueueEntry queue_entry;
   /// acquire, granted or held: identifies the server; empty if not reported.

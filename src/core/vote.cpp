@@ -186,7 +186,7 @@ FailedAttempt explain_lost_vote(const Vote::Inputs& in) {
   if (in.replies.max_holder_count(context) >= context.quorum())
     return {in.replies.is_held_by_other(context) ? Refusal::held : Refusal::contended,
             Retry::until_timeout};
-  const std::size_t blocking = context.servers.size() - context.quorum() + 1;
+  const std::size_t blocking = context.blocking_count();
   if (count(ReplyCode::misconfigured) >= blocking) return {Refusal::misconfigured, Retry::never};
   if (count(ReplyCode::refused) >= blocking) return {Refusal::denied, Retry::never};
   const std::size_t finished = count(ReplyCode::finished);
@@ -214,6 +214,7 @@ void Vote::send_acquire(const Inputs& in, std::size_t server) {
   ServerReport& report = in.context.servers[server].report;
   ServerReport previous = std::exchange(report, {});
   report.uptime_hidden = previous.uptime_hidden;
+  report.code_if_lasting = previous.code_if_lasting;
   report.round_trip = previous.round_trip;
   report.latency = previous.latency;
   report.previous_reason = std::move(previous.reason);

@@ -147,7 +147,7 @@ void Connection::finish_connecting() {
   if (in_handshake_) {
     handshake();
   } else {
-    check_error();
+    check_error(/*handshake_failed=*/true);
   }
 }
 
@@ -230,6 +230,12 @@ void Connection::check_error(bool handshake_failed) {
   if ((context_->err == 0 && !handshake_failed) || events_.error) return;
   if (tls_) events_.error = tls_->failure(has_replied_);
   if (events_.error) return;
+  if (handshake_failed) {
+    events_.error = transient(
+        "the server closed the connection during the TLS handshake; it may be restarting, or have "
+        "too many clients (maxclients)");
+    return;
+  }
   switch (context_->err) {
     case REDIS_ERR_PROTOCOL:
       events_.error = not_redis(error_text(context_->errstr));

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <array>
 #include <cctype>
+#include <initializer_list>
 #include <utility>
 
 #include "base/printable.h"
@@ -160,6 +161,22 @@ bool is_server_state(std::string_view error) {
   return row != nullptr && row->kind == Kind::failed;
 }
 
+/// Whether `error` has one of `phrases`, which are in lower case. Proxies and managed services have
+/// no error codes for some conditions.
+bool has_any_phrase(std::string_view error, std::initializer_list<std::string_view> phrases) {
+  const std::string text = ascii_lower(error);
+  return std::ranges::any_of(
+      phrases, [&text](std::string_view phrase) { return text.find(phrase) != std::string::npos; });
+}
+
+/// Whether an error from AUTH is known to reject the credentials, or their form.
+bool rejects_credentials(std::string_view error) {
+  return is_command_unavailable(error) ||
+         has_any_phrase(error, {"invalid password", "invalid user", "invalid credentials",
+                                "wrong password", "no password", "without any password",
+                                "no username", "wrong number of arguments", "syntax error"});
+}
+
 /// The failure for NOAUTH or a server-wide error; nullopt for an error specific to the command.
 std::optional<Failure> general_failure(const Reply& reply) {
   if (reply.kind != Reply::Kind::error || reply.text.starts_with("ERR ")) return std::nullopt;
@@ -212,21 +229,10 @@ Failure classify_error(std::string_view error, bool password_withheld) {
 bool is_command_unavailable(std::string_view error) {
   if (is_server_state(error)) return false;
   if (classify_error(error).kind == Kind::refused) return true;
-  // Match phrases, because proxies and managed services have no error code for this.
-  constexpr std::string_view kPhrases[] = {"unknown command",
-                                           "unknown subcommand",
-                                           "unsupported",
-                                           "not support",
-                                           "not implemented",
-                                           "not allowed",
-                                           "command is not available",
-                                           "disabled",
-                                           "restricted",
-                                           "invalid request"};
-  const std::string text = ascii_lower(error);
-  return std::ranges::any_of(kPhrases, [&text](std::string_view phrase) {
-    return text.find(phrase) != std::string::npos;
-  });
+  return has_any_phrase(
+      error,
+      {"unknown command", "unknown subcommand", "unsupported", "not support", "not implemented",
+       "not allowed", "command is not available", "disabled", "restricted", "invalid request"});
 }
 
 std::string_view rejected_password_hint(std::string_view password, bool withheld) {
@@ -283,30 +289,32 @@ std::string_view role_name(const Reply& role) {
 std::optional<Failure> check_auth_reply(const Reply& reply) {
   if (reply.kind == Reply::Kind::status) return std::nullopt;
   if (reply.kind != Reply::Kind::error) return unexpected_reply();
-  // Treat any error as rejected credentials, unless it is about the server's state, as LOADING is.
   Failure failure = classify_unexpected(reply);
-  const bool state_error = failure.kind == Kind::failed && !reply.text.starts_with("ERR ");
-  const bool full = reply.text.starts_with("ERR max number of clients");
-  if (state_error || full) return failure;
-  return Failure{
+  const bool has_code = !reply.text.starts_with("ERR ");
+  if (failure.kind == Kind::failed && (has_code || is_server_state(reply.text))) return failure;
+  failure = {
       .kind = Kind::refused, .reason = server_error_text(reply.text), .cause = failure.cause};
+  return rejects_credentials(reply.text) ? failure : unproven(failure);
 }
 
 std::optional<Failure> check_select_reply(const Reply& reply) {
   if (reply.kind == Reply::Kind::status) return std::nullopt;
   if (reply.kind != Reply::Kind::error) return unexpected_reply();
   const bool has_code = !reply.text.starts_with("ERR ");
-  const bool full = reply.text.starts_with("ERR max number of clients");
-  if (has_code || full) return classify_unexpected(reply);
+  if (has_code || is_server_state(reply.text)) return classify_unexpected(reply);
   if (reply.text.find("cluster mode") != std::string::npos) {
     return misconfigured(server_error_text(reply.text) +
                          " (databases in a cluster require Valkey 9; remove the number from the "
                          "URL and use --prefix)");
   }
   const bool unsupported = reply.text.starts_with("ERR unknown command");
-  return misconfigured(server_error_text(reply.text) +
-                       (unsupported ? " (the server has no databases; it may be a Sentinel)"
-                                    : " (check the database number in the URL)"));
+  const Failure failure =
+      misconfigured(server_error_text(reply.text) +
+                    (unsupported ? " (the server has no databases; it may be a Sentinel)"
+                                 : " (check the database number in the URL)"));
+  const bool is_known = is_command_unavailable(reply.text) ||
+                        has_any_phrase(reply.text, {"db index", "out of range"});
+  return is_known ? failure : unproven(failure);
 }
 
 std::optional<Failure> check_cluster_reply(const Reply& reply) {
@@ -320,7 +328,9 @@ std::optional<Failure> check_wait_permission(const Reply& reply) {
   // Ignore a replica's rejection of WAIT: its reply to the script will redirect to the master.
   if (reply.text.starts_with("ERR WAIT cannot be used with")) return std::nullopt;
   if (is_server_state(reply.text)) return classify_unexpected(reply);
-  return Failure{Kind::refused, server_error_text(reply.text) + " (--wait-replicas needs WAIT)"};
+  const Failure failure{Kind::refused,
+                        server_error_text(reply.text) + " (--wait-replicas needs WAIT)"};
+  return is_command_unavailable(reply.text) ? failure : unproven(failure);
 }
 
 std::optional<Failure> check_wait_reply(const Reply& reply, std::int64_t required) {
@@ -354,6 +364,11 @@ Failure transient(std::string_view reason) {
 
 Failure refused(std::string_view reason) {
   return {Kind::refused, printable(reason)};
+}
+
+Failure unproven(Failure failure) {
+  failure.is_unproven = failure.transient = true;
+  return failure;
 }
 
 Failure not_redis(std::string_view detail) {

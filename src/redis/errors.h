@@ -24,7 +24,7 @@ struct Failure {
   enum class Kind {
     no_reply,       ///< a connection error, a failed name resolution or a timeout
     failed,         ///< a retryable error reply
-    refused,        ///< an authentication or permission error; not retryable
+    refused,        ///< an authentication or permission error
     misconfigured,  ///< the URL does not suit the server: no such database, not Redis
   };
   /// The error replies to which some caller reacts in a specific way.
@@ -44,8 +44,13 @@ struct Failure {
   /// The cause is usually temporary: a timeout, LOADING, a failover.
   bool transient = false;
   Cause cause = Cause::other;
+  /// `refused` or `misconfigured` is only a guess, because an outage can look the same. The request
+  /// is retried, and the kind applies if the failure lasts.
+  bool is_unproven = false;
 
-  bool is_retryable() const { return kind == Kind::no_reply || kind == Kind::failed; }
+  bool is_retryable() const {
+    return kind == Kind::no_reply || kind == Kind::failed || is_unproven;
+  }
 };
 
 /// failed() and misconfigured() return a Failure of that kind. `reason` must be printable.
@@ -56,6 +61,8 @@ Failure refused(std::string_view reason);
 Failure no_reply(std::string_view reason);
 /// Like no_reply(), for a usually temporary cause: a timeout, a connection error, a failover.
 Failure transient(std::string_view reason);
+/// Returns `failure`, a refusal or misconfiguration, marked as unproven and transient.
+Failure unproven(Failure failure);
 /// The failure for a protocol error; `detail` is the protocol parser's error text.
 Failure not_redis(std::string_view detail);
 
@@ -67,7 +74,8 @@ Failure classify_unexpected(const Reply& reply);
 Failure unexpected_reply();
 
 /// Checks the reply to AUTH or SELECT. Returns nullopt on success, otherwise the failure for all
-/// requests pending on the connection. The failure never quotes the command's arguments.
+/// requests pending on the connection; it is unproven unless the error is a known one. The failure
+/// never quotes the command's arguments.
 std::optional<Failure> check_auth_reply(const Reply& reply);
 std::optional<Failure> check_select_reply(const Reply& reply);
 

@@ -142,7 +142,11 @@ Sentinels::Found Sentinels::found() const {
       // One retryable failure makes the whole result retryable.
       std::string& all = found.failure.reason;
       if (all.empty()) found.failure.kind = vote.failure.kind;
-      if (vote.failure.is_retryable()) found.failure.kind = Failure::Kind::no_reply;
+      if (vote.failure.is_unproven) {
+        found.failure.is_unproven = true;
+      } else if (vote.failure.is_retryable()) {
+        found.failure.kind = Failure::Kind::no_reply;
+      }
       if (vote.failure.transient) found.failure.transient = true;
       const std::string& reason = vote.failure.reason;
       all += fmt::format("{}Sentinel {}: {}", all.empty() ? "" : ", ", vote.query->node().display(),

@@ -316,12 +316,19 @@ std::optional<Failure> TlsSession::failure(bool has_replied) const {
         "the server certificate is not trusted: {}; {}", ::X509_verify_cert_error_string(result),
         is_date_error ? "renew it or correct the clock" : "specify its CA with --cacert"));
   }
-  // Blame the missing client certificate even without an alert, which a connection reset can lose.
-  if (lacks_certificate_ && !has_replied) {
-    return refused("the server requires a client certificate; see --cert");
-  }
+  // A write may have failed before the alert that explains it was read.
+  if (char next = 0; !has_replied && ::SSL_is_init_finished(ssl_) == 1) ::SSL_peek(ssl_, &next, 1);
   const unsigned long error = ::ERR_peek_last_error();
   const int reason = error == 0 || ERR_SYSTEM_ERROR(error) ? 0 : ERR_GET_REASON(error);
+  if (lacks_certificate_ && !has_replied) {
+    // TLS 1.2 has no specific alert for a missing certificate.
+    if (is_certificate_alert(reason) || reason == SSL_R_SSLV3_ALERT_HANDSHAKE_FAILURE)
+      return refused("the server requires a client certificate; see --cert");
+    // The request may have been optional, but a connection reset can also lose the alert.
+    return unproven(
+        refused("the server closed the connection before any reply; either it is unavailable, or "
+                "it requires a client certificate (see --cert)"));
+  }
   if (is_certificate_alert(reason)) {
     return refused(fmt::format("the server rejected the client certificate ({}); see --cert",
                                openssl_error_text(error)));

@@ -53,7 +53,8 @@ class TlsSession {
   /// Call before each read and write, because all connections share OpenSSL's error queue.
   static void clear_errors();
   /// Why the last handshake step, read or write failed; nullopt if not for a TLS error. A rejected
-  /// certificate, on either side, is `refused`. `has_replied` is true if the server ever replied.
+  /// certificate, on either side, is `refused`; that is unproven if the server has only requested
+  /// one and then closed the connection. `has_replied` is true if the server ever replied.
   std::optional<Failure> failure(bool has_replied) const;
 
  private:

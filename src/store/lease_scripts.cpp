@@ -487,6 +487,8 @@ ParsedReply explain_no_eval(const ParsedReply& tentative, const Reply& role) {
 Outcome to_outcome(Failure failure) {
   Outcome outcome = make_outcome(reply_code_of(failure.kind), std::move(failure.reason));
   outcome.transient = failure.transient;
+  if (failure.is_unproven && core::is_permanent_error(outcome.reply_code))
+    outcome.code_if_lasting = std::exchange(outcome.reply_code, ReplyCode::failed);
   return outcome;
 }
 

@@ -397,6 +397,42 @@ TEST_CASE("AUTH: a server state error is not an authentication failure") {
         redis::Failure::Kind::refused);
 }
 
+TEST_CASE("an error in setting up a connection is permanent only if it is a known one") {
+  const auto error = [](const char* text) {
+    return redis::Reply{.kind = redis::Reply::Kind::error, .text = text};
+  };
+  for (const char* text :
+       {"WRONGPASS invalid username-password pair or user is disabled.", "ERR invalid password",
+        "ERR Invalid password", "ERR invalid username-password pair",
+        "ERR Client sent AUTH, but no password is set",
+        "ERR Client sent AUTH, but no username-password pair is set",
+        "ERR AUTH <password> called without any password configured for the default user.",
+        "ERR wrong number of arguments for 'auth' command", "ERR unknown command 'AUTH'",
+        "NOAUTH Authentication required.", "DENIED Redis is running in protected mode"}) {
+    CHECK_MESSAGE(!redis::check_auth_reply(error(text))->is_retryable(), text);
+  }
+  for (const char* text : {"ERR DB index is out of range", "ERR invalid DB index",
+                           "ERR SELECT is not supported", "ERR unknown command 'SELECT'"}) {
+    CHECK_MESSAGE(!redis::check_select_reply(error(text))->is_retryable(), text);
+  }
+  for (const char* text : {"ERR unknown command 'WAIT'", "NOPERM no permissions to run 'wait'"})
+    CHECK_MESSAGE(!redis::check_wait_permission(error(text))->is_retryable(), text);
+
+  for (const char* text : {"ERR service is not available", "ERR internal error",
+                           "ERR unable to verify the password: backend timeout"}) {
+    CAPTURE(text);
+    const std::pair<std::optional<redis::Failure>, core::ReplyCode> rows[] = {
+        {redis::check_auth_reply(error(text)), core::ReplyCode::refused},
+        {redis::check_select_reply(error(text)), core::ReplyCode::misconfigured},
+        {redis::check_wait_permission(error(text)), core::ReplyCode::refused}};
+    for (const auto& [failure, lasting] : rows) {
+      const core::Outcome outcome = store::to_outcome(*failure);
+      CHECK((outcome.reply_code == core::ReplyCode::failed && outcome.transient));
+      CHECK(outcome.code_if_lasting == lasting);
+    }
+  }
+}
+
 TEST_CASE("SELECT: a generic error indicates an invalid database number") {
   const auto kind = [](const std::string& text) {
     redis::Reply reply;
