@@ -10,7 +10,7 @@ declare -gA _redlock_run_options=(
   [--user]=ANY [--password-file]=FILE [--password-command]=ANY
   [--sentinel-user]=ANY [--sentinel-password-file]=FILE
   [--cacert]=FILE [--cacertdir]=DIR [--cert]=FILE [--key]=FILE [--sni]=ANY [--insecure]=''
-  [--wait-replicas]=ANY [--prefix]=ANY [--ttl]=ANY [--node-timeout]=ANY [--min-uptime]=ANY [--slots]=ANY
+  [--wait-replicas]=ANY [--prefix]=ANY [--ttl]=auto [--node-timeout]=ANY [--min-uptime]=ANY [--slots]=ANY
   [-n]='' [--nonblock]='' [-w]=ANY [--wait]=ANY [-E]=ANY [--conflict-exit-code]=ANY
   [--on-error]='fail skip run' [--on-lost]='stop retake warn'
   [--connect-timeout]=ANY [--min-hold]=ANY [--once-per]=ANY [--max-run]=ANY

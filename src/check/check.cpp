@@ -12,6 +12,7 @@
 #include "base/printable.h"
 #include "base/text.h"
 #include "check/findings.h"
+#include "check/outage_tolerance.h"
 #include "check/trial_run.h"
 #include "client/batch_client.h"
 #include "config/exit_code.h"
@@ -337,7 +338,7 @@ ServerFindings evaluate_master(const config::Config& config, const MasterCheck& 
   entry.summary = summary_of(facts);
   entry.findings = findings_of(facts, config, os::wall_ms() / 1000);
   if (facts.in_cluster() && (!node.replicas.empty() || facts.role.empty())) {
-    entry.findings.push_back(check_cluster_failover(node.cluster_node_timeout, config.lock.timing));
+    entry.findings.push_back(check_cluster_failover(node.cluster_node_timeout, config.lock));
   }
   return entry;
 }
@@ -368,7 +369,7 @@ std::vector<Finding> evaluate_sentinel(const config::Config& config, const Senti
                                     redis::server_error_text(node.state.text))});
   }
   const std::string down_after = redis::master_field(node.state, "down-after-milliseconds");
-  findings.push_back(check_sentinel_failover(parse_milliseconds(down_after), config.lock.timing));
+  findings.push_back(check_sentinel_failover(parse_milliseconds(down_after), config.lock));
   return findings;
 }
 

@@ -9,7 +9,7 @@
 #include "base/duration.h"
 #include "base/printable.h"
 #include "base/text.h"
-#include "core/deadlines.h"
+#include "check/outage_tolerance.h"
 #include "redis/errors.h"
 #include "report/format.h"
 #include "store/keys.h"
@@ -71,6 +71,7 @@ class ServerChecks {
     } else {
       report_unchecked("settings", "info", "eviction, persistence and uptime");
     }
+    if (config_.servers.urls.size() == 1) findings_.push_back(check_outage(config_.lock));
     check_clock();
     check_replica_access();
     check_replica_clocks();
@@ -361,7 +362,8 @@ class ServerChecks {
     const char* const setting = snapshots          ? "snapshots only"
                                 : facts_.snapshots ? "none"
                                                    : "AOF disabled, snapshot setting unknown";
-    const Duration ttl = config_.lock.timing.ttl;
+    const bool has_long_leases = config_.lock.has_auto_ttl && config_.servers.urls.size() == 1;
+    const Duration ttl = has_long_leases ? core::kMaxAutoTtl : config_.lock.timing.ttl;
     // Warn even with --min-uptime, which protects only a lease, and even without --schedule or the
     // like, because other jobs may depend on the server's data.
     const std::string lease =
@@ -471,45 +473,6 @@ class ServerChecks {
   std::vector<Finding> findings_;
 };
 
-/// The assumed time from the detection of a master's failure until the new one is announced.
-constexpr Duration kElection = Duration::seconds(3);
-/// The defaults of down-after-milliseconds and cluster-node-timeout in Redis and Valkey.
-constexpr Duration kDefaultDownAfter = Duration::seconds(30);
-constexpr Duration kDefaultNodeTimeout = Duration::seconds(15);
-/// The recommended ttl is a multiple of this.
-constexpr Duration kTtlStep = Duration::seconds(5);
-
-/// Whether a job keeps running through a failover in the worst case: the master fails just before a
-/// renewal, and a connection to it is opened just before the failover ends.
-bool outlasts(const core::Timing& timing, Duration failover) {
-  const TimePoint renewed;
-  const TimePoint stop = core::deadlines_for(core::lease_end(renewed, timing), timing).stop;
-  return renewed + timing.renew_interval + failover + timing.connect_limit() <= stop;
-}
-
-Duration ttl_that_outlasts(const core::Timing& timing, Duration failover) {
-  for (Duration ttl = kTtlStep; ttl < core::kMaxTtl; ttl = ttl + kTtlStep) {
-    const core::Timing longer = timing.with_longer_ttl(ttl);
-    if (ttl > timing.ttl && outlasts(longer, failover)) return ttl;
-  }
-  return core::kMaxTtl;
-}
-
-Finding check_failover(const char* setting, bool known, Duration detection,
-                       const core::Timing& timing) {
-  const Duration failover = detection + kElection;
-  const std::string estimate =
-      fmt::format("takes up to about {} ({}{})", format_duration(failover), setting,
-                  known ? "" : " cannot be read; assuming its default");
-  if (outlasts(timing, failover)) {
-    return {known ? Severity::good : Severity::warning, "failover",
-            estimate + "; the lease outlasts it"};
-  }
-  return {Severity::warning, "failover",
-          fmt::format("{}, which can stop a running job; use --ttl {} or lower that setting",
-                      estimate, printable(ttl_that_outlasts(timing, failover)))};
-}
-
 }  // namespace
 
 bool is_request_failure(std::string_view error) {
@@ -539,17 +502,6 @@ std::string summary_of(const ServerFacts& facts) {
   const std::string id = facts.info.field("run_id");
   if (!id.empty()) parts.push_back("run_id " + id.substr(0, 8));
   return report::comma_separated(parts);
-}
-
-Finding check_sentinel_failover(std::optional<Duration> down_after, const core::Timing& timing) {
-  return check_failover("down-after-milliseconds", down_after.has_value(),
-                        down_after.value_or(kDefaultDownAfter), timing);
-}
-
-Finding check_cluster_failover(std::optional<Duration> node_timeout, const core::Timing& timing) {
-  // Add 50 %: the timeout counts from a ping, which may be sent half a timeout after the failure.
-  const Duration detection = node_timeout.value_or(kDefaultNodeTimeout) * 3 / 2;
-  return check_failover("cluster-node-timeout", node_timeout.has_value(), detection, timing);
 }
 
 }  // namespace redlock::check

@@ -81,13 +81,6 @@ bool is_required(std::string_view command);
 std::vector<Finding> findings_of(const ServerFacts& facts, const config::Config& config,
                                  std::int64_t now);
 
-/// Checks whether the lease outlasts a Sentinel failover. `down_after` is the Sentinel's
-/// down-after-milliseconds; nullopt if it could not be read.
-Finding check_sentinel_failover(std::optional<Duration> down_after, const core::Timing& timing);
-/// Checks whether the lease outlasts a cluster failover. `node_timeout` is the node's
-/// cluster-node-timeout; nullopt if it could not be read.
-Finding check_cluster_failover(std::optional<Duration> node_timeout, const core::Timing& timing);
-
 /// Describes the server, as far as known: `redis 7.0.15, master, up for 12d01h, run_id 0a1b2c3d`.
 std::string summary_of(const ServerFacts& facts);
 

@@ -66,8 +66,8 @@ void store_max_delay(Settings& settings, Value value) {
 }
 
 /// Parses a duration, and fails unless it is between `min` and the maximum TTL.
-Duration lease_duration(Value value, Duration min = Duration()) {
-  const Duration duration = value.duration();
+Duration lease_duration(Value value, Duration min = Duration(), std::string_view hint = {}) {
+  const Duration duration = value.duration(hint);
   if (duration >= min && duration <= core::kMaxTtl) return duration;
   constexpr int kMsPerDay = 86'400'000;
   const std::int64_t max_days = core::kMaxTtl.ms() / kMsPerDay;
@@ -75,6 +75,12 @@ Duration lease_duration(Value value, Duration min = Duration()) {
     fail(fmt::format("{}: {} is too long; the maximum is {}d", value.source, value.text, max_days));
   fail(fmt::format("{}: {} is not between {} and {}d", value.source, value.text,
                    format_duration(min), max_days));
+}
+
+void store_ttl(Settings& settings, Value value) {
+  settings.lock.has_auto_ttl = value.text == "auto";
+  if (!settings.lock.has_auto_ttl)
+    settings.ttl = lease_duration(value, core::kMinTtl, "; or use auto");
 }
 
 Duration hold_duration(Settings& settings, Value value, const char* name) {
@@ -175,8 +181,8 @@ constexpr std::string_view kFlock = "Compatibility with flock";
 constexpr Option kOptions[] = {
     {kLock, "--prefix", "STR", "prefix of the lock's Redis key [lock:]", store_prefix,
      kVerbatim | kAllowEmpty},
-    {kLock, "--ttl", "DUR", "lease duration; renewed every ttl/3 [30s]",
-     [](Settings& s, Value v) { s.ttl = lease_duration(v, core::kMinTtl); }, kCommon},
+    {kLock, "--ttl", "DUR", "lease duration; auto: 30s to 5m, by schedule [30s]", store_ttl,
+     kCommon},
     {kLock, "--slots", "N", "allow up to N concurrent holders [1]",
      [](Settings& s, Value v) { s.slots = v.integer(1, store::kMaxSlots); }},
     {kLock, "--min-hold", "DUR", "hold the lock for at least DUR [0]",

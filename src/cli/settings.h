@@ -21,7 +21,7 @@ struct Settings : config::Config {
   std::string action_source;  ///< the option that selected `action`
   int slots = 1;
 
-  Duration ttl = Duration::seconds(30);
+  Duration ttl = core::kDefaultTtl;  ///< unused with LockConfig::has_auto_ttl
   std::optional<Duration> connect_timeout;
   std::optional<Duration> node_timeout;
   std::optional<Duration> kill_after;
@@ -53,8 +53,8 @@ void resolve_servers(Settings& settings, config::GetEnv get_env);
 /// input.
 void resolve_occurrence(Settings& settings, config::GetEnv get_env, std::int64_t now_ms);
 
-/// Sets the timing and the minimum uptime; the servers must be resolved. Calls fail() if the
-/// options do not fit into the TTL, and names a TTL into which they do.
+/// Sets the timing and the minimum uptime; the servers and the occurrence must be resolved. Calls
+/// fail() if the options do not fit into the TTL, and names a TTL into which they do.
 void resolve_timing(Settings& settings);
 
 /// The limits of a run that starts at `now_ms`. The servers and the occurrence must be resolved.

@@ -11,8 +11,8 @@
 namespace redlock::cli {
 namespace {
 
-core::Timing timing_with_ttl(const Settings& settings, Duration ttl) {
-  core::Timing timing = core::Timing::for_ttl(ttl);
+/// Returns `timing` with the timeouts that the user has chosen.
+core::Timing with_options(const Settings& settings, core::Timing timing) {
   timing.node_timeout = settings.node_timeout.value_or(timing.node_timeout);
   timing.strict_node_timeout = settings.node_timeout.has_value();
   timing.connect_timeout = settings.connect_timeout.value_or(timing.connect_timeout);
@@ -22,7 +22,16 @@ core::Timing timing_with_ttl(const Settings& settings, Duration ttl) {
 }
 
 bool is_valid_ttl(const Settings& settings, Duration ttl) {
-  return core::check(timing_with_ttl(settings, ttl)) == core::TimingError::none;
+  return core::check(with_options(settings, core::Timing::for_ttl(ttl))) == core::TimingError::none;
+}
+
+/// The timing of --ttl auto for a run whose schedule has this `interval`, which is zero without
+/// one. Several servers get the default TTL: they tolerate a reboot anyway, and a longer TTL would
+/// raise the --min-uptime that all jobs need.
+core::Timing auto_timing(const Settings& settings, Duration interval) {
+  const bool has_one_server = settings.servers.urls.size() == 1;
+  const Duration ttl = has_one_server ? core::auto_ttl_for(interval) : core::kDefaultTtl;
+  return with_options(settings, core::Timing::for_auto_ttl(ttl));
 }
 
 /// Finds the shortest TTL, in whole seconds, that fits the other options; kMaxTtl must fit them.
@@ -51,7 +60,7 @@ std::string timing_error_text(const Settings& settings, core::TimingError error)
   const std::string remedy = fmt::format("use --ttl {}s or more", shortest_ttl_seconds(settings));
   if (error == core::TimingError::node_timeout_too_long) {
     return fmt::format(
-        "--node-timeout {} must be shorter than the renewal interval, ttl/3 = {}; lower it, or {}",
+        "--node-timeout {} must be shorter than the renewal interval of {}; lower it, or {}",
         format_duration(timing.node_timeout), format_duration(timing.renew_interval), remedy);
   }
   return fmt::format(
@@ -65,8 +74,18 @@ std::string timing_error_text(const Settings& settings, core::TimingError error)
 }  // namespace
 
 void resolve_timing(Settings& settings) {
-  const core::Timing timing = timing_with_ttl(settings, settings.ttl);
+  const store::StartDetails& times = settings.lock.occurrence.details;
+  const Duration interval = Duration::seconds(times.next_due - times.due);
+  const core::Timing timing = settings.lock.has_auto_ttl
+                                  ? auto_timing(settings, interval)
+                                  : with_options(settings, core::Timing::for_ttl(settings.ttl));
   settings.lock.timing = timing;
+  const bool checks_all_jobs = settings.action == config::Action::check && !settings.schedule;
+  const core::Timing advised =
+      auto_timing(settings, checks_all_jobs ? Duration::infinite() : interval);
+  if (advised.ttl > std::max(timing.ttl, core::kDefaultTtl) &&
+      core::check(advised) == core::TimingError::none)
+    settings.lock.auto_timing = advised;
   settings.tree.kill_after_given = settings.kill_after.has_value();
   settings.lock.min_uptime =
       settings.min_uptime.value_or(settings.servers.urls.size() >= 3 ? timing.ttl : Duration());

@@ -49,6 +49,12 @@ inline Deadlines deadlines_for(TimePoint valid_until, const Timing& timing) {
   return {.stop = kill - timing.kill_after, .kill = kill};
 }
 
+/// The longest outage that a running job survives, even if it begins just before a renewal.
+inline Duration tolerated_outage(const Timing& timing) {
+  const TimePoint renewed;
+  return deadlines_for(lease_end(renewed, timing), timing).stop - (renewed + timing.renew_interval);
+}
+
 /// The estimated time that a busy host needs to kill one process of the tree.
 inline constexpr Duration kKillTimePerProcess = Duration::microseconds(1'500);
 /// A process that survives SIGKILL for kill_margin plus this time is reported as unkillable.

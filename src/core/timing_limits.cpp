@@ -15,6 +15,16 @@ Timing Timing::for_ttl(Duration ttl) {
   };
 }
 
+Timing Timing::for_auto_ttl(Duration ttl) {
+  Timing timing = for_ttl(kDefaultTtl);
+  timing.ttl = ttl;
+  return timing;
+}
+
+Duration auto_ttl_for(Duration interval) {
+  return std::clamp(interval / 2, kDefaultTtl, kMaxAutoTtl);
+}
+
 Timing Timing::with_longer_ttl(Duration longer) const {
   const Timing defaults = for_ttl(ttl);
   Timing result = for_ttl(longer);

@@ -6,14 +6,18 @@
 
 namespace redlock::core {
 
+inline constexpr Duration kDefaultTtl = Duration::seconds(30);
+/// The longest TTL of --ttl auto. It covers a reboot or a failover.
+inline constexpr Duration kMaxAutoTtl = Duration::seconds(5LL * 60);
 inline constexpr Duration kDefaultConnectTimeout = Duration::seconds(15);
 
 /// The durations of a lease. Start from for_ttl(), override members as needed, then call check().
 struct Timing {
   /// How long a server keeps the key after one acquire or renew. At least 500 ms.
   Duration ttl;
-  /// Time between the starts of two renewal rounds. The default, ttl/3, leaves room for two retries
-  /// before the stop deadline; with a longer interval one lost packet could stop a healthy run.
+  /// Time between the starts of two renewal rounds. At most ttl/3, which leaves room for two
+  /// retries before the stop deadline; with a longer interval one lost packet could stop a healthy
+  /// run.
   Duration renew_interval;
   /// Time after which a reply on an established connection is overdue.
   Duration node_timeout;
@@ -31,6 +35,9 @@ struct Timing {
 
   /// The defaults for a TTL; they satisfy check() for every TTL of at least kMinTtl.
   static Timing for_ttl(Duration ttl);
+  /// The timing of --ttl auto: the defaults for kDefaultTtl, but with the longer TTL `ttl`. The
+  /// additional time only lets a job survive a longer outage.
+  static Timing for_auto_ttl(Duration ttl);
   /// The defaults for the TTL `longer`, but with any node_timeout, kill_after and kill_margin that
   /// the user has chosen. It is used to recommend a TTL.
   Timing with_longer_ttl(Duration longer) const;
@@ -63,6 +70,10 @@ enum class TimingError {
 };
 
 TimingError check(const Timing& timing);
+
+/// The TTL that --ttl auto selects for a scheduled run on one server, if the next scheduled time is
+/// `interval` after its own. The key of a run that dies early then expires before that time.
+Duration auto_ttl_for(Duration interval);
 
 /// The sum of the durations that must fit into the TTL; see TimingError::does_not_fit.
 Duration required_ttl(const Timing& timing);

@@ -517,7 +517,14 @@ void RunLogger::log_lost(core::Loss why, TimePoint now) {
   } else if (why == core::Loss::expired) {
     consequence = "stopping COMMAND before another client can acquire the lock";
   }
-  log_or_defer(fmt::format("lease lost: {}; {}", loss_text(why, now), consequence));
+  std::string text = fmt::format("lease lost: {}; {}", loss_text(why, now), consequence);
+  const bool is_outage =
+      why == core::Loss::expired && !suspended_ && !reasons_.of_renewal(now).empty();
+  if (is_outage && config_.lock.auto_timing) {
+    text += fmt::format("; with --ttl auto, this job survives an outage of {}",
+                        format_duration(core::tolerated_outage(*config_.lock.auto_timing)));
+  }
+  log_or_defer(std::move(text));
 }
 
 std::string RunLogger::loss_text(core::Loss why, TimePoint now) const {

@@ -217,6 +217,9 @@ TEST_CASE("--check suggests a TTL that outlasts a Sentinel failover") {
   };
   CHECK(contains(check("30s"), "33.0s (down-after-milliseconds), which can stop a running job"));
   CHECK(contains(check("65s"), "use --ttl 70s"));
+  CHECK(contains(check("30s"),
+                 "--ttl auto would protect each job whose --schedule has an interval of 2m"));
+  CHECK(contains(check("auto"), "--ttl auto already protects"));
   CHECK(contains(check("70s"), "the lease outlasts it"));
 }
 

@@ -60,7 +60,11 @@ void Checks::check_pending(const Host& host, ServerState& known, const Message& 
 void Checks::check_request_rate(const Host& host, ServerState& known) {
   const Duration ttl = world_.plan.timing.ttl;
   const TimePoint now = world_.schedule.now();
-  slide(known.request_times, now, ttl);
+  // A lease of many intervals may be retried for longer, but no faster than an ordinary one. The
+  // minimum delay stops growing at a TTL of 5 s.
+  const Duration interval = world_.plan.timing.renew_interval;
+  slide(known.request_times, now,
+        ttl > interval * 4 ? std::min(interval * 3, Duration::seconds(5)) : ttl);
   const std::size_t count = known.request_times.size();
   world_.counts.peak_requests = std::max(world_.counts.peak_requests, count);
   const bool fault_free = world_.faults_ended_at() + ttl * 3 < now;

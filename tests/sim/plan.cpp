@@ -110,4 +110,14 @@ Plan outage_plan_from_seed(std::uint64_t seed) {
   return plan;
 }
 
+Plan long_lease_plan_from_seed(std::uint64_t seed) {
+  Plan plan = outage_plan_from_seed(seed);
+  const auto factor = static_cast<std::int64_t>(2 + seed % 9);
+  plan.servers = 1;
+  plan.timing.ttl = plan.timing.ttl * factor;
+  plan.fault_period = plan.fault_period * factor;
+  plan.min_uptime = plan.min_uptime * factor;
+  return plan;
+}
+
 }  // namespace redlock::sim

@@ -152,5 +152,7 @@ Plan reporting_plan_from_seed(std::uint64_t seed);
 Plan late_plan_from_seed(std::uint64_t seed);
 /// The same with runs that wait for their servers.
 Plan outage_plan_from_seed(std::uint64_t seed);
+/// The same on one server, with a TTL of up to 30 renewal intervals, as with --ttl auto.
+Plan long_lease_plan_from_seed(std::uint64_t seed);
 
 }  // namespace redlock::sim

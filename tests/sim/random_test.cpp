@@ -88,7 +88,8 @@ void check_random_plans(Plan (*plan_of)(std::uint64_t), std::uint64_t default_co
   // Verify that faults were actually exercised.
   if (count >= 100) {
     CHECK(sum.losses > 0);
-    CHECK(sum.heals > 0);
+    // Only a key on one of several servers can be healed.
+    CHECK((sum.heals > 0) == (plan_of != long_lease_plan_from_seed));
     CHECK(sum.restarts > 0);
   }
   if (count >= 100 && !plan_of(first).occurrences.empty()) {
@@ -118,6 +119,10 @@ TEST_CASE("random simulation runs with --max-delay report only occurrences that 
 
 TEST_CASE("random simulation runs that wait for their servers satisfy all invariants") {
   check_random_plans(outage_plan_from_seed, test::full_or_quick(1500U, 300U));
+}
+
+TEST_CASE("random simulation runs with a lease of many renewal intervals satisfy all invariants") {
+  check_random_plans(long_lease_plan_from_seed, test::full_or_quick(1000U, 300U));
 }
 
 TEST_CASE("a run whose replies became stale while it was paused continues to its outage limit") {

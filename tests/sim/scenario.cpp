@@ -269,6 +269,8 @@ const std::vector<SettingStatement> kSettings = {
      [](Plan& plan, const Captured& c) { plan.hosts = static_cast<std::size_t>(c.numbers[0]); }},
     {"ttl TIME",
      [](Plan& plan, const Captured& c) { plan.timing = core::Timing::for_ttl(c.times[0]); }},
+    {"automatic ttl TIME",
+     [](Plan& plan, const Captured& c) { plan.timing = core::Timing::for_auto_ttl(c.times[0]); }},
     {"slots NUMBER",
      [](Plan& plan, const Captured& c) { plan.slots = static_cast<std::uint32_t>(c.numbers[0]); }},
     {"min-hold TIME", [](Plan& plan, const Captured& c) { plan.min_hold = c.times[0]; }},

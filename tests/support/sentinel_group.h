@@ -33,6 +33,8 @@ class SentinelGroup {
   /// Enables automatic failover. It is off initially, since a healthy master can time out under
   /// load.
   void allow_failover() { set_down_after(kShortDownAfter); }
+  /// Sets down-after-milliseconds on all Sentinels.
+  void set_down_after(milliseconds timeout);
   /// Allows one failover and waits until a server other than `old` has been promoted.
   RedisServer& next_master(const RedisServer& old);
   /// Waits until all Sentinels report `master`.
@@ -46,7 +48,6 @@ class SentinelGroup {
   static constexpr milliseconds kShortDownAfter{700};
   static constexpr milliseconds kLongDownAfter{120'000};
 
-  void set_down_after(milliseconds timeout);
   /// HOST:PORT of the master according to `sentinel`.
   std::string reported_master(RedisServer& sentinel) const;
 

@@ -218,7 +218,7 @@ TEST_CASE("inconsistent timings are a configuration error that shows each of the
     CHECK(option_error(args).code == 78);
   }
   CHECK(contains(option_error({"--node-timeout", "10s"}).message, "--node-timeout"));
-  CHECK(contains(option_error({"--node-timeout", "10s"}).message, "ttl/3 = 10.0s"));
+  CHECK(contains(option_error({"--node-timeout", "10s"}).message, "renewal interval of 10.0s"));
   const std::string sum = option_error({"-k", "20s"}).message;
   CAPTURE(sum);
   for (const char* const part : {"ttl of 30.0s", "--kill-after 20.0s", "--kill-margin 1.5s",

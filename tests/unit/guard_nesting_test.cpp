@@ -84,6 +84,19 @@ TEST_CASE("a joined run uses the outer TTL and keeps its own grace period if it 
   CHECK(core::check(joined.lock.timing) == core::TimingError::none);
 }
 
+TEST_CASE("a joined run renews as often as an outer run with --ttl auto") {
+  config::LeaseDetails outer;
+  outer.ttl = Duration::seconds(300);
+  const auto interval = [&outer] {
+    return joined_config(config_for("lock:a"), outer).lock.timing.renew_interval;
+  };
+  CHECK(interval() == Duration::seconds(100));
+  outer.occurrence = "2030-01-07T02:30";
+  CHECK(interval() == Duration::seconds(10));
+  outer.ttl = Duration::seconds(3600);
+  CHECK(interval() == Duration::seconds(1200));
+}
+
 }  // namespace
 }  // namespace redlock::guard
 

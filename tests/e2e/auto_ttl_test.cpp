@@ -1,0 +1,156 @@
+// With --ttl auto, a scheduled job survives an outage of its server that the default TTL does not.
+#include <doctest/doctest.h>
+
+#include <chrono>
+#include <string>
+#include <vector>
+
+#include "e2e/once_job.h"
+#include "e2e/recipes_zone.h"
+#include "support/proxy.h"
+#include "support/sentinel_group.h"
+
+TEST_SUITE_BEGIN("auto_ttl");
+
+namespace redlock::test::auto_ttl {
+namespace {
+
+using Args = std::vector<std::string>;
+
+/// The README's nightly job, at its scheduled time.
+class NightlyJob {
+ public:
+  explicit NightlyJob(const std::string& url, const Args& options = {"--ttl", "auto"})
+      : job({"-r", url}), url_(url), options_(options) {}
+
+  Launch launch(const std::string& script = "true") const {
+    Args options = options_;
+    options.insert(options.end(), {"-q", "--schedule", "30 2 * * *"});
+    return job.launch(options, script).env("TZ", zones_.first_night());
+  }
+
+  /// Returns once COMMAND has started. It ends after `job.finish()`.
+  Run hold(const std::string& script = OnceJob::kBlock) const {
+    Run run = launch(script).env("REDLOCK_RUN_REDIS", url_).start();
+    run.run_until([this] { return !job.starts().empty(); });
+    return run;
+  }
+
+  /// Checks that `run` ends silently, and that its success keeps another host from repeating it.
+  void check_success(Run& run) const {
+    job.finish();
+    CHECK_EXIT(run.wait(), exit_with(0));
+    CHECK(run.err() == "");
+    CHECK_EXIT(launch().run(), exit_with(0));
+    CHECK_SAFETY(std::ranges::count(job.starts(), ';') == 1);
+  }
+
+  const OnceJob job;
+
+ private:
+  const std::string url_;
+  const Args options_;
+  const NightlyZones zones_;
+};
+
+// The outages take half a minute, so they share one case.
+TEST_CASE("jobs survive outages that last longer than the default TTL") {
+  RedisServer rebooting({.persistent = true});
+  RedisServer healthy;
+  Proxy network(healthy.port());
+  SentinelGroup group;
+  group.set_down_after(milliseconds(30'000));  // the default of Sentinel
+  RedisServer& old_master = group.master();
+
+  const NightlyJob running(rebooting.url());
+  const NightlyJob ending(rebooting.url("", "/1"),
+                          {"--ttl", "auto", "--attempts", "3", "-w", "2h"});
+  const NightlyJob nesting(rebooting.url("", "/2"));
+  const NightlyJob with_default(rebooting.url("", "/3"), {});
+  const NightlyJob partitioned(network.url());
+  const NightlyJob failing_over(group.url(), {"--ttl", "auto", "--wait-replicas", "1"});
+  const TempDir directory;
+  const std::string joined = directory.file("joined");
+  const std::string nested_script = "touch " + joined + "; " + OnceJob::kBlock;
+
+  Run running_run = running.hold();
+  Run ending_run = ending.hold();
+  Run waiter = ending.launch().start();
+  Run nesting_run = nesting.hold(binary() + " -q job sh -c '" + nested_script + R"(' "$0")");
+  nesting_run.run_until([&] { return exists(joined); });
+  Run partitioned_run = partitioned.hold();
+  Run failover_run = failing_over.hold();
+  Run default_run = with_default.hold();
+  REQUIRE(wait_until(
+      [&] { return group.server(1).exists(kJobKey) && group.server(2).exists(kJobKey); }));
+
+  rebooting.stop();
+  network.drop_all();
+  old_master.kill9();
+  const auto default_expiry = std::chrono::steady_clock::now() + std::chrono::seconds(31);
+  ending.job.finish();
+  CHECK_EXIT(default_run.wait(milliseconds(60'000)), exit_with(122));
+  CHECK(contains(default_run.err(), "with --ttl auto, this job survives an outage of 4m40s"));
+  sleep_for(
+      std::chrono::duration_cast<milliseconds>(default_expiry - std::chrono::steady_clock::now()));
+  CHECK_SAFETY(healthy.exists(kJobKey));
+  rebooting.restart();
+  network.pass();
+  REQUIRE(wait_until([&] { return &group.master() != &old_master; }));
+
+  CHECK_EXIT(running.job.launch({}).run(), exit_with(75));
+  running.check_success(running_run);
+  ending.check_success(ending_run);
+  CHECK_EXIT(waiter.wait(), exit_with(0));
+  CHECK(waiter.err() == "");
+  nesting.check_success(nesting_run);
+  partitioned.check_success(partitioned_run);
+  failing_over.check_success(failover_run);
+}
+
+TEST_CASE("--break stops the job at the next renewal, and a healthy run sends no further request") {
+  RedisServer server;
+  const NightlyJob nightly(server.url());
+  Run run = nightly.hold();
+  CHECK(server.pttl(kJobKey) > 270'000);
+  CHECK(server.script_calls() == 1);
+  CHECK_EXIT(nightly.job.manage({"--break", "--yes"}), exit_with(0));
+  CHECK_EXIT(run.wait(), exit_with(122));
+  CHECK_FALSE(contains(run.err(), "--ttl"));
+}
+
+TEST_CASE("the lock outlasts a crashed run by the TTL, but a finished one only by --min-hold") {
+  RedisServer server;
+  const NightlyJob crashing(server.url());
+  Run run = crashing.hold();
+  run.signal(SIGKILL);
+  run.wait();
+  CHECK(server.pttl(kJobKey) > 270'000);
+
+  server.command({"FLUSHALL"});
+  CHECK_EXIT(NightlyJob(server.url(), {"--ttl", "auto", "--min-hold", "1m"}).launch().run(),
+             exit_with(0));
+  CHECK(server.pttl(kJobKey) > 0);
+  CHECK(server.pttl(kJobKey) <= 60'000);
+}
+
+TEST_CASE("--check shows the tolerated outage, and recommends auto unless it is set") {
+  const RedisServer server;
+  const auto check = [&server](const Args& options) {
+    return redlock({"-r", server.url(), "--check", "--json"}).args(options).run().out;
+  };
+  const std::string plain = check({});
+  CHECK(contains(plain, "a running job survives 13.1s without the server"));
+  CHECK(contains(plain, "up to 4m40s, add 'ttl = auto'"));
+  const std::string automatic = check({"--ttl", "auto"});
+  CHECK(contains(automatic, "one with --schedule up to 4m40s"));
+  CHECK(contains(automatic, "--min-uptime 300s"));
+  CHECK_FALSE(contains(automatic, "add 'ttl = auto'"));
+  CHECK_FALSE(contains(check({"--ttl", "10m"}), "auto"));
+  CHECK(contains(check({"--ttl", "auto", "--schedule", "*/2 * * * *"}), "survives 42.8s"));
+}
+
+}  // namespace
+}  // namespace redlock::test::auto_ttl
+
+TEST_SUITE_END();

@@ -1,0 +1,97 @@
+// The TTL that --ttl auto selects, and when it is recommended.
+#include <doctest/doctest.h>
+
+#include <variant>
+
+#include "cli/options.h"
+#include "support/temp_dir.h"
+#include "support/text.h"
+#include "unit/option_driver.h"
+
+TEST_SUITE_BEGIN("cli_timing_options");
+
+namespace redlock::cli::timing_options {
+namespace {
+
+/// The lock settings of `args`, followed by a NAME and a COMMAND.
+config::LockConfig lock_of(Words args, Variables environment = {}) {
+  environment.emplace("CRON_TZ", "UTC");
+  variables = environment;
+  args.insert(args.end(), {"job", "true"});
+  const auto result = parse_options(args, fake_getenv);
+  REQUIRE(std::holds_alternative<config::Config>(result));
+  return std::get<config::Config>(result).lock;
+}
+
+std::int64_t ttl_seconds(const Words& args, const Variables& environment = {}) {
+  return lock_of(args, environment).timing.ttl.ms() / 1000;
+}
+
+TEST_CASE("--ttl auto gives a scheduled run half its interval, from 30 s to five minutes") {
+  const std::pair<const char*, int> rows[] = {{"* * * * *", 30},    {"*/2 * * * *", 60},
+                                              {"*/5 * * * *", 150}, {"*/10 * * * *", 300},
+                                              {"@daily", 300},      {"*:0/3", 90}};
+  for (const auto& [schedule, seconds] : rows)
+    CHECK_MESSAGE(ttl_seconds({"--ttl", "auto", "--schedule", schedule}) == seconds, schedule);
+}
+
+TEST_CASE("--ttl auto gives 30 s to a run without a schedule, or on several servers") {
+  CHECK(ttl_seconds({"--ttl", "auto"}) == 30);
+  CHECK(ttl_seconds({"--ttl", "auto", "--once-for", "1"}) == 30);
+  const config::LockConfig lock = lock_of({"--ttl", "auto", "--schedule", "@daily"},
+                                          {{"REDLOCK_RUN_REDIS", "redis://a redis://b redis://c"}});
+  CHECK(lock.timing.ttl == Duration::seconds(30));
+  CHECK(lock.min_uptime == Duration::seconds(30));
+  CHECK(ttl_seconds({"--ttl", "auto", "--schedule", "@daily", "-r", "redis+sentinel://a,b,c/m"}) ==
+        300);
+}
+
+TEST_CASE("--ttl auto changes no other duration") {
+  const core::Timing plain = lock_of({"--schedule", "@daily"}).timing;
+  const core::Timing timing = lock_of({"--ttl", "auto", "--schedule", "@daily"}).timing;
+  CHECK(plain.ttl == Duration::seconds(30));
+  CHECK(timing.renew_interval == Duration::seconds(10));
+  for (const auto member :
+       {&core::Timing::node_timeout, &core::Timing::kill_after, &core::Timing::kill_margin})
+    CHECK(timing.*member == plain.*member);
+  CHECK(timing.connect_limit() == plain.connect_limit());
+  CHECK(lock_of({"--ttl", "5m", "--schedule", "@daily"}).timing.renew_interval ==
+        Duration::seconds(100));
+}
+
+TEST_CASE("auto is accepted from every source, and overridden like a duration") {
+  const test::TempDir directory;
+  directory.write("redlock-run.conf", "ttl = auto\n");
+  const Variables file{{"XDG_CONFIG_HOME", directory.path()}};
+  CHECK(ttl_seconds({"--schedule", "@daily"}, file) == 300);
+  CHECK(ttl_seconds({"--schedule", "@daily"}, {{"REDLOCK_RUN_TTL", "auto"}}) == 300);
+  CHECK(ttl_seconds({"--schedule", "@daily", "--ttl", "10s"}, file) == 10);
+  CHECK(ttl_seconds({"--schedule", "@daily", "--ttl", "auto"}, {{"REDLOCK_RUN_TTL", "10s"}}) ==
+        300);
+  CHECK(test::contains(usage_error({"--ttl", "automatic", "job", "true"}).message, "or use auto"));
+}
+
+TEST_CASE("explicit timeouts must fit into the TTL that auto selects") {
+  CHECK(lock_of({"--ttl", "auto", "-k", "1m", "--schedule", "@daily"}).timing.kill_after ==
+        Duration::seconds(60));
+  CHECK(usage_error({"--ttl", "auto", "-k", "1m", "job", "true"}).code == config::kExitConfig);
+}
+
+TEST_CASE("auto is recommended only where it gives a longer TTL that works") {
+  CHECK(lock_of({"--schedule", "@daily"}).auto_timing);
+  CHECK(lock_of({"--schedule", "@daily", "--ttl", "1m"}).auto_timing);
+  for (const Words& args : {Words{},
+                            {"--ttl", "3s"},
+                            {"--schedule", "* * * * *"},
+                            {"--schedule", "@daily", "--ttl", "auto"},
+                            {"--schedule", "@daily", "--ttl", "5m"},
+                            {"--schedule", "@daily", "--ttl", "2m", "--node-timeout", "15s"},
+                            {"--schedule", "@daily", "-r", "redis://a", "-r", "redis://b"}}) {
+    CHECK_FALSE(lock_of(args).auto_timing);
+  }
+}
+
+}  // namespace
+}  // namespace redlock::cli::timing_options
+
+TEST_SUITE_END();
