@@ -1,5 +1,5 @@
 // Decides how long a run waits, from -w, --connect-timeout, --schedule, --max-delay and --on-error.
-// "Time limits" in redlock-run(1) has the same rules as a table.
+// "Unavailable servers" in redlock-run(1) has the same rules as a table.
 #include <algorithm>
 
 #include "cli/settings.h"

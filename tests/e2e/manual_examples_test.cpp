@@ -240,32 +240,41 @@ TEST_CASE("each example of daylight saving time is due as listed") {
   }
 }
 
-/// The limit in a message such as "waiting up to 4m59s for the server", in seconds. It is 0 if the
-/// run has given up without that message.
+/// The limit in "waiting up to 4m59s for the server" or "waiting for 1.0s of 1m00s", in seconds. It
+/// is 0 if the run has given up without such a message.
 std::int64_t announced_wait(Run& run) {
-  REQUIRE(wait_until([&run] { return run.ended() || contains(run.err(), " for the server"); }));
-  const Words parts = split(run.err(), "waiting up to ");
-  if (parts.size() == 1) {
-    CHECK_EXIT(run.wait(), exit_with(69));
-    return 0;
-  }
-  return parse_duration(split(parts[1], " ").front()).value().ms() / 1000;
+  const auto limit_after = [&run](const char* text) {
+    const Words parts = split(run.err(), text);
+    if (parts.size() == 1) return std::optional<Duration>();
+    return parse_duration(parts[1].substr(0, parts[1].find_first_of(" :")));
+  };
+  std::optional<Duration> limit;
+  REQUIRE(wait_until([&] {
+    const bool has_ended = run.ended();
+    limit = limit_after("waiting up to ");
+    if (!limit) limit = limit_after("s of ");
+    return limit || has_ended;
+  }));
+  if (!limit) CHECK(contains(run.err(), "cannot get the lock"));
+  return limit.value_or(Duration()).ms() / 1000;
 }
 
-// The test does not wait for the limit; outage_test.cpp checks that a run gives up there.
+// The test does not wait for the limit; unit.cli_wait_options checks that a run gives up there.
 TEST_CASE("each example of an unavailable server announces the listed limit") {
-  const std::string premise = "`--schedule '30 2 * * *'` and a server that refuses connections";
+  const std::string premise =
+      "Its runs start at 02:32, and `S` stands for `--schedule '30 2 * * *'`";
   const ReservedPort port;
   for (const Words& row : examples("Unavailable servers", premise)) {
-    INFO(row.at(0), " ", row.at(1));
+    INFO(row.at(0));
     VirtualTime time({"-r", fmt::format("redis://127.0.0.1:{}", port.number())}, {});
-    const std::int64_t start = time_on_monday(row.at(0));
+    const std::int64_t start = time_on_monday("02:32");
     time.advance_to(start);
-    const Words options = row.at(1) == "none" ? Words() : arguments_in(row.at(1));
-    Run run = time.launch(options).args({"--schedule", kNightly, "nightly", "true"}).start();
+    Words options = row.at(0) == "none" ? Words() : arguments_in(row.at(0));
+    if (std::erase(options, "S") > 0) options.insert(options.end(), {"--schedule", kNightly});
+    Run run = time.launch(options).args({"nightly", "true"}).env("CI", "true").start();
     // The table has whole minutes, and the run takes a moment to print the remaining time.
     const std::int64_t minutes = (announced_wait(run) + kMinute / 2) / kMinute;
-    CHECK(minutes == (time_on_monday(row.at(2)) - start) / kMinute);
+    CHECK(minutes == (time_on_monday(row.at(1)) - start) / kMinute);
   }
 }
 

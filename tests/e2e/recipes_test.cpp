@@ -42,8 +42,8 @@ TEST_CASE("every recipe has a test") {
 
 TEST_CASE("the recipes assume the README's configuration file") {
   const std::string line = "redis = " + values_in(recipe_config(), "redis = ").front();
-  CHECK(recipe_config() == "# /etc/redlock-run.conf\n" + line + "\n");
-  CHECK(contains(readme_block("redis = "), line));
+  CHECK(recipe_config() == "# /etc/redlock-run.conf\n" + line + "\nttl = auto\n");
+  CHECK(contains(readme_block("redis = "), line + "\nttl = auto'"));
 }
 
 TEST_CASE("the README's timer has the command line of the recipe") {
