@@ -94,7 +94,7 @@ TEST_CASE("the addresses of a host name are tried until one connects") {
 
 TEST_CASE("a server is reachable over IPv6, by address and by name") {
   SKIP_UNLESS(is_privileged());
-  SKIP_UNLESS((Requirement{!read_file("/proc/net/if_inet6").empty(), "IPv6"}));
+  SKIP_UNLESS(has_ipv6());
   RedisServer server({.addresses = {"127.0.0.1", "::1"}});
   const std::string port = std::to_string(server.port());
   CHECK_EXIT(redlock({"-r", "redis://[::1]:" + port, "job", "true"}).run(), exit_with(0));

@@ -184,7 +184,7 @@ TEST_CASE("the check of COMMAND accepts whatever exec accepts") {
 }
 
 TEST_CASE("a COMMAND on a hung file system neither blocks a skip nor keeps its output open") {
-  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(can_mount_fuse());
   RedisServer server;
   server.set_px(kJobKey, "somebody", 600'000);
   const HungMount hung;

@@ -202,7 +202,7 @@ TEST_CASE("an unwritable result file is logged and does not affect the status or
 }
 
 TEST_CASE("writing to a hung file system times out without affecting the status or the release") {
-  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(can_mount_fuse());
   RedisServer server;
   const HungMount hung;
   const ProcessResult result =

@@ -65,7 +65,7 @@ struct StuckJob {
 };
 
 TEST_CASE("an unkillable process is reported with status 123, and the lock is left to expire") {
-  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(can_mount_image());
   StuckJob job;
   Run run = job.start({"--ttl", "6s", "--max-run", "1500ms", "-k", "0"});
   const pid_t command = job.hang(run);
@@ -82,7 +82,7 @@ TEST_CASE("an unkillable process is reported with status 123, and the lock is le
 }
 
 TEST_CASE("after a lost lease or a killed guard, only the unkillable process survives (123)") {
-  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(can_mount_image());
   for (const bool guard_dies : {false, true}) {
     CAPTURE(guard_dies);
     StuckJob job;
@@ -106,7 +106,7 @@ bool has_raised_priority(pid_t pid) {
 }
 
 TEST_CASE("a blocked process that unblocks before the deadline is killed normally") {
-  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(can_mount_image());
   StuckJob job;
   Run run = job.start({"--ttl", "6s", "--max-run", "1500ms", "-k", "0"});
   const pid_t guard = run.guard();
@@ -123,7 +123,7 @@ TEST_CASE("a blocked process that unblocks before the deadline is killed normall
 }
 
 TEST_CASE("a COMMAND that hangs in exec does not hold the lock indefinitely") {
-  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(can_mount_fuse());
   RedisServer server;
   const HungMount hung;
   const ProcessResult result =

@@ -1,7 +1,11 @@
 #include "support/requirements.h"
 
+#include <fcntl.h>
+#include <netinet/in.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/unique_fd.h"
 #include "support/launch.h"
 
 namespace redlock::test {
@@ -9,6 +13,12 @@ namespace {
 
 bool command_succeeds(const std::vector<std::string>& argv) {
   return Launch(argv).run().termination == exit_with(0);
+}
+
+Requirement can_mount_with(const std::string& device) {
+  if (!is_privileged().met) return is_privileged();
+  const UniqueFd opened(::open(device.c_str(), O_RDWR | O_CLOEXEC));
+  return {static_cast<bool>(opened), device};
 }
 
 }  // namespace
@@ -31,6 +41,22 @@ Requirement can_inspect_runner() {
 Requirement can_unshare() {
   static const bool met = command_succeeds(unshare_command({"--net", "true"}));
   return {met, "root or user namespaces"};
+}
+
+Requirement has_ipv6() {
+  sockaddr_in6 address{};
+  address.sin6_family = AF_INET6;
+  address.sin6_addr = in6addr_loopback;
+  const UniqueFd socket(::socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  return {::bind(socket.get(), reinterpret_cast<sockaddr*>(&address), sizeof address) == 0, "IPv6"};
+}
+
+Requirement can_mount_fuse() {
+  return can_mount_with("/dev/fuse");
+}
+
+Requirement can_mount_image() {
+  return can_mount_with("/dev/loop-control");
 }
 
 Requirement has_program(const std::string& name, const std::string& package) {

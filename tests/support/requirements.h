@@ -19,6 +19,12 @@ Requirement is_privileged();
 Requirement can_inspect_runner();
 /// unshare_command() works.
 Requirement can_unshare();
+/// A socket can be bound to ::1.
+Requirement has_ipv6();
+/// HungMount works.
+Requirement can_mount_fuse();
+/// FrozenDisk works.
+Requirement can_mount_image();
 /// The program `name` is in PATH. The Debian package `package` provides it.
 Requirement has_program(const std::string& name, const std::string& package);
 /// /usr/bin/python3 can import `module`.

@@ -66,9 +66,10 @@ TEST_CASE("a v1 controller is matched by its exact name") {
   CHECK(directory_of(groups, kUnified, "cpu") == "");
 }
 
-TEST_CASE("the cgroup found for this process, if any, exists") {
+TEST_CASE("the cgroup found for this process exists") {
   const auto location = find_own_cgroup(CgroupProcFiles::of_self());
-  if (location) CHECK(test::exists(location->directory() + "/cgroup.procs"));
+  SKIP_UNLESS((test::Requirement{location.has_value(), "a mounted cgroup v2"}));
+  CHECK(test::exists(location->directory() + "/cgroup.procs"));
 }
 
 /// A directory that imitates the cgroup `name`.

@@ -5,6 +5,7 @@
 
 #include "base/unique_fd.h"
 #include "redis/endpoint.h"
+#include "support/requirements.h"
 
 TEST_SUITE_BEGIN("redis.peer");
 
@@ -47,27 +48,31 @@ TEST_CASE("an unknown peer is never a duplicate") {
 }
 
 TEST_CASE("peer_of detects a local connection and its port") {
-  for (const int family : {AF_INET, AF_INET6}) {
-    sockaddr_storage address{};
-    address.ss_family = static_cast<sa_family_t>(family);
-    if (family == AF_INET) {
-      reinterpret_cast<sockaddr_in&>(address).sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    } else {
-      reinterpret_cast<sockaddr_in6&>(address).sin6_addr = in6addr_loopback;
-    }
-    socklen_t length = family == AF_INET ? sizeof(sockaddr_in) : sizeof(sockaddr_in6);
-    const UniqueFd listener(::socket(family, SOCK_STREAM | SOCK_CLOEXEC, 0));
-    auto* const raw = reinterpret_cast<sockaddr*>(&address);
-    REQUIRE(::bind(listener.get(), raw, length) == 0);
-    REQUIRE(::listen(listener.get(), 1) == 0);
-    REQUIRE(::getsockname(listener.get(), raw, &length) == 0);
-    const UniqueFd client(::socket(family, SOCK_STREAM | SOCK_CLOEXEC, 0));
-    REQUIRE(::connect(client.get(), raw, length) == 0);
-    const Peer peer = peer_of(client.get());
-    CHECK(peer.is_local);
-    // The port has the same offset in both address families.
-    CHECK(peer.port == ntohs(reinterpret_cast<sockaddr_in&>(address).sin_port));
+  int family = AF_INET;
+  SUBCASE("IPv4") {}
+  SUBCASE("IPv6") {
+    SKIP_UNLESS(test::has_ipv6());
+    family = AF_INET6;
   }
+  sockaddr_storage address{};
+  address.ss_family = static_cast<sa_family_t>(family);
+  if (family == AF_INET) {
+    reinterpret_cast<sockaddr_in&>(address).sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+  } else {
+    reinterpret_cast<sockaddr_in6&>(address).sin6_addr = in6addr_loopback;
+  }
+  socklen_t length = family == AF_INET ? sizeof(sockaddr_in) : sizeof(sockaddr_in6);
+  const UniqueFd listener(::socket(family, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  auto* const raw = reinterpret_cast<sockaddr*>(&address);
+  REQUIRE(::bind(listener.get(), raw, length) == 0);
+  REQUIRE(::listen(listener.get(), 1) == 0);
+  REQUIRE(::getsockname(listener.get(), raw, &length) == 0);
+  const UniqueFd client(::socket(family, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  REQUIRE(::connect(client.get(), raw, length) == 0);
+  const Peer peer = peer_of(client.get());
+  CHECK(peer.is_local);
+  // The port has the same offset in both address families.
+  CHECK(peer.port == ntohs(reinterpret_cast<sockaddr_in&>(address).sin_port));
 }
 
 }  // namespace
