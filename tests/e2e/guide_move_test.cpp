@@ -1,0 +1,247 @@
+// Runs the steps of "Move to other servers" in redlock-run-guide(7), while hosts start their jobs.
+#include <doctest/doctest.h>
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "e2e/virtual_time.h"
+#include "support/document.h"
+#include "support/job_log.h"
+#include "support/lock_run.h"
+#include "support/requirements.h"
+#include "support/sandbox.h"
+
+TEST_SUITE_BEGIN("recipes");
+
+namespace redlock::test {
+namespace {
+
+/// Three hosts that use lock-server, and the servers to which they move.
+class ServerMove {
+ public:
+  inline static const std::vector<std::string> kHosts{"web1", "web2", "web3"};
+
+  explicit ServerMove(std::size_t new_servers)
+      : servers_(start_servers(new_servers)), time_({}, all_servers()) {
+    for (const std::string& host : kHosts) {
+      // The servers have only just started, and their uptime cannot be advanced.
+      sandbox_.write("/etc/" + host + ".conf", recipe_config() + "min-uptime = 0\n", 0640);
+    }
+  }
+
+  /// Runs `script` on `host`, which has its own configuration files.
+  Launch on(const std::string& host, const std::string& script) {
+    time_.host = host;
+    const std::string text = "export REDLOCK_RUN_CONFIG=/etc/redlock-run.conf\n" + script;
+    return time_.launch({"-ec", replaced(text, "/etc/redlock-run.", "/etc/" + host + ".")}, "sh")
+        .under(sandbox_.command_prefix());
+  }
+
+  /// Runs commands that must all succeed, and returns their output.
+  std::string run(const std::string& host, const std::string& script) {
+    CAPTURE(script);
+    const ProcessResult result = on(host, script).run(milliseconds(60'000));
+    CHECK_EXIT(result, exit_with(0));
+    return result.out;
+  }
+
+  /// Runs the only block under the heading `title` that contains `text`.
+  std::string follow(const std::string& host, const std::string& text,
+                     const std::string& title = "Move to other servers") {
+    std::vector<std::string> blocks = guide(title);
+    std::erase_if(blocks, [&text](const std::string& block) { return !contains(block, text); });
+    REQUIRE_MESSAGE(blocks.size() == 1, text);
+    if (servers_.size() == 1) blocks[0] = replaced(blocks[0], "lock-1 lock-2 lock-3", "lock-1");
+    return run(host, blocks[0]);
+  }
+
+  /// Steps 1 and 2, during which a job is running.
+  void prepare_and_pause() {
+    run("web1", "redlock-run --once-per 1h cooldown true");
+    run("web1", "redlock-run cleanup true; redlock-run --pause inf cleanup");
+    run("web1", job("--once-for 4.2", "migrate"));
+    run("web1", job(kNightly, "nightly"));
+    start_jobs({"web1", "web2", "web3"}, false);
+    for (const std::string& host : kHosts) follow(host, "--check");
+
+    next_time();
+    sandbox_.remove("/srv/go");
+    Run running = on("web2", job(kFrequent, "frequent")).start();
+    running.run_until([this] { return count(log("frequent"), "enter") == 2; });
+    follow("web1", "--pause inf");
+    run("web1", "redlock-run --pause inf unused");
+    CHECK(contains(follow("web1", "--list"), "frequent"));
+    sandbox_.write("/srv/go", "");
+    CHECK_EXIT(running.wait(), exit_with(0));
+    CHECK(lines_of(follow("web1", "--list")).size() == 1);  // only the header
+  }
+
+  /// Steps 4 and 5, and the time after them. web3 is forgotten at first.
+  void switch_and_resume() {
+    for (const std::string host : {"web1", "web2"}) {
+      follow(host, "mv ");
+      start_jobs(kHosts);
+      next_time();
+      start_jobs(kHosts);
+    }
+    CHECK_SAFETY(count(log("frequent"), "enter") == 2);
+
+    follow("web1", "--resume");
+    run("web1", "redlock-run --resume unused");
+    check_not_overdue();
+    next_time();
+    start_jobs({"web3"});
+    CHECK_SAFETY(count(log("frequent"), "enter") == 2);
+    CHECK_SAFETY(log("unused").empty());
+    start_jobs(kHosts);
+    CHECK(count(log("frequent"), "enter") == 3);
+
+    follow("web3", "mv ");
+    start_jobs(kHosts);
+    sandbox_.server().stop();
+    for (const auto& server : servers_) {
+      server->kill9();
+      server->restart();
+      // The ACL is lost, with which VirtualTime hides the server's clock.
+      server->command({"ACL", "SETUSER", "default", "-time"});
+    }
+    next_time();
+    start_jobs(kHosts);
+    check_not_overdue();
+  }
+
+  void check_each_ran_once() const {
+    for (const auto& [name, runs] : std::vector<std::pair<std::string, std::size_t>>{
+             {"frequent", 4}, {"nightly", 1}, {"migrate", 1}, {"unused", 1}, {"cleanup", 0}}) {
+      CAPTURE(name);
+      const JobLog records = log(name);
+      CHECK_SAFETY(count(records, "enter") == runs);
+      for (const JobRecord& record : records)
+        CHECK_SAFETY(count(records, "enter", record.run) == 1);
+      CHECK(overlap(records) == "");
+      CHECK(fencing_violation(records) == "");
+    }
+  }
+
+  /// Denies what managed services deny.
+  void restrict_new_servers() {
+    for (const auto& server : servers_) {
+      REQUIRE(server->command({"ACL", "SETUSER", "default", "-replicaof", "-config"}).text == "OK");
+    }
+  }
+
+  /// --max-delay declares that the job is polled: each host starts some of its times twice.
+  inline static const std::string kFrequent = "--schedule '*/10 * * * *' --max-delay inf";
+
+ private:
+  /// Polled, so that hosts keep starting a time that was done before the move.
+  inline static const std::string kNightly = "--schedule '30 2 * * *' --max-delay inf";
+
+  static std::string replaced(std::string text, const std::string& from, const std::string& to) {
+    for (std::size_t at = 0; (at = text.find(from, at)) != std::string::npos; at += to.size()) {
+      text.replace(at, from.size(), to);
+    }
+    return text;
+  }
+
+  std::vector<std::unique_ptr<RedisServer>> start_servers(std::size_t number) {
+    sandbox_.write("/srv/go", "");
+    // The default delays each copy by 5 s. 1 s still exposes a step that does not wait for it.
+    sandbox_.server().command({"CONFIG", "SET", "repl-diskless-sync-delay", "1"});
+    std::vector<std::unique_ptr<RedisServer>> servers;
+    for (std::size_t i = 0; i < number; ++i) {
+      RedisServer::Options options = sandbox_.server_at("127.0.0." + std::to_string(i + 2));
+      options.password = "a-new-password";
+      options.persistent = true;
+      // The servers resolve lock-server with the sandbox's /etc/hosts.
+      options.under = sandbox_.command_prefix();
+      servers.push_back(std::make_unique<RedisServer>(options));
+    }
+    return servers;
+  }
+
+  std::vector<RedisServer*> all_servers() {
+    std::vector<RedisServer*> all{&sandbox_.server()};
+    for (const auto& server : servers_) all.push_back(server.get());
+    return all;
+  }
+
+  /// A job that logs its occurrence, and ends as soon as /srv/go exists.
+  std::string job(const std::string& options, const std::string& name) const {
+    const std::string record = logs_.file(name) + " $REDLOCK_OCCURRENCE";
+    return "exec redlock-run -q " + options + " " + name + " -c '" + probe() + " enter " + record +
+           " await /srv/go leave " + record + "'";
+  }
+
+  JobLog log(const std::string& name) const { return read_log(logs_.file(name)); }
+
+  void next_time() { time_.advance_to(elapsed_ += 10 * VirtualTime::kMinute); }
+
+  /// Starts each job on all `hosts` at once. Any output would be a mail.
+  void start_jobs(const std::vector<std::string>& hosts, bool with_unused = true) {
+    std::vector<std::string> lines{job(kFrequent, "frequent"), job(kNightly, "nightly"),
+                                   job("--once-for 4.2", "migrate"), job(kNightly, "cleanup")};
+    if (with_unused) lines.push_back(job(kNightly, "unused"));
+    for (const std::string& line : lines) {
+      CAPTURE(line);
+      std::vector<Run> runs;
+      for (const std::string& host : hosts) runs.push_back(on(host, line).start());
+      for (Run& each : runs) {
+        const ProcessResult& result = each.wait();
+        CHECK((result.termination == exit_with(0) || result.termination == exit_with(75)));
+        CHECK(result.out + result.err == "");
+      }
+    }
+  }
+
+  void check_not_overdue() {
+    CHECK(contains(run("web1", "redlock-run --history --overdue 5m"), "frequent"));
+  }
+
+  Sandbox sandbox_{"root"};
+  const TempDir logs_;
+  const std::vector<std::unique_ptr<RedisServer>> servers_;
+  VirtualTime time_;
+  std::int64_t elapsed_ = 0;
+};
+
+void check_move_with_data(std::size_t new_servers) {
+  ServerMove move(new_servers);
+  move.prepare_and_pause();
+  move.follow("web1", "REPLICAOF");
+  move.switch_and_resume();
+  move.check_each_ran_once();
+}
+
+TEST_CASE("guide: a move to another server repeats no work and keeps the pauses") {
+  SKIP_UNLESS(is_privileged());
+  check_move_with_data(1);
+}
+
+TEST_CASE("guide: a move to three servers repeats no work and keeps the pauses") {
+  SKIP_UNLESS(is_privileged());
+  check_move_with_data(3);
+}
+
+TEST_CASE("guide: a move without REPLICAOF repeats no work and keeps the pauses") {
+  SKIP_UNLESS(is_privileged());
+  ServerMove move(1);
+  move.restrict_new_servers();
+  move.prepare_and_pause();
+  // The guide's block has one example of each kind of job.
+  move.run("web1", "export REDLOCK_RUN_CONFIG=/etc/redlock-run.new\nredlock-run " +
+                       ServerMove::kFrequent + " frequent true; redlock-run --pause inf unused");
+  move.follow("web1", "--config", "Move without REPLICAOF");
+  move.switch_and_resume();
+  move.check_each_ran_once();
+}
+
+}  // namespace
+}  // namespace redlock::test
+
+TEST_SUITE_END();
