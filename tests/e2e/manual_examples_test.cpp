@@ -262,7 +262,8 @@ std::int64_t announced_wait(Run& run) {
 // The test does not wait for the limit; unit.cli_wait_options checks that a run gives up there.
 TEST_CASE("each example of an unavailable server announces the listed limit") {
   const std::string premise =
-      "Its runs start at 02:32, and `S` stands for `--schedule '30 2 * * *'`";
+      "the run starts at 02:32, the server refuses connections, and `S` stands for "
+      "`--schedule '30 2 * * *'`";
   const ReservedPort port;
   for (const Words& row : examples("Unavailable servers", premise)) {
     INFO(row.at(0));
