@@ -36,7 +36,7 @@ std::string describe(const Scenario& scenario) {
 class Fixture {
  public:
   Fixture() {
-    for (const Version version : {k010, k010b, k100, k110, Version::current})
+    for (const Version version : {k010, k010b, k100, k110, k120, Version::current})
       hosts_.emplace_back(version);
   }
 
@@ -79,7 +79,7 @@ class Fixture {
 
   /// The same for the latest release that has any.
   std::string unintended(const Scenario& scenario, const Results& results) const {
-    for (const Version release : {k110, k100, k010b, k010}) {
+    for (const Version release : {k120, k110, k100, k010b, k010}) {
       if (!results.contains(release)) break;
       if (std::string found = unintended(scenario, results, release); !found.empty()) return found;
     }

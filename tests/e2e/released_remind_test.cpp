@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <nlohmann/json.hpp>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "e2e/released_programs.h"
@@ -38,8 +39,8 @@ Args listed_names(const VirtualTime& time, Version version, const std::string& o
 
 TEST_CASE("released versions list no further job after --remind and a pause, and run the job") {
   SKIP_UNLESS(has_released());
-  for (const Version version :
-       {Version::format1, Version::format2, Version::format3, Version::format4}) {
+  for (const Version version : {Version::format1, Version::format2, Version::format3,
+                                Version::format4, Version::format4_extended}) {
     CAPTURE(static_cast<int>(version));
     RedisServer server;
     VirtualTime time(server);
@@ -75,7 +76,7 @@ TEST_CASE("released versions list no further job after --remind and a pause, and
 
 TEST_CASE("a failed run of a released version keeps the state of --remind") {
   SKIP_UNLESS(has_released());
-  for (const Version version : {Version::format3, Version::format4}) {
+  for (const Version version : {Version::format3, Version::format4, Version::format4_extended}) {
     RedisServer server;
     VirtualTime time(server);
     CHECK_EXIT(time.run(daily("job", "false")), exit_with(1));
@@ -90,7 +91,30 @@ TEST_CASE("a failed run of a released version keeps the state of --remind") {
   }
 }
 
-TEST_CASE("--overdue of 1.1.0 agrees with this version after its --pause and --resume") {
+TEST_CASE("1.2.0 and this version together report a problem once per interval of --remind") {
+  SKIP_UNLESS(has_released());
+  for (const auto& [first, second] : {std::pair(Version::format4_extended, Version::current),
+                                      std::pair(Version::current, Version::format4_extended)}) {
+    CAPTURE(static_cast<int>(first));
+    RedisServer server;
+    VirtualTime time(server);
+    const auto report = [&time](Version version) {
+      const ProcessResult check = time.launch(kCheck, program_of(version)).run();
+      CHECK_EXIT(check, exit_with(1));
+      return check.out + check.err;
+    };
+    CHECK_EXIT(time.run(daily("job", "false")), exit_with(1));
+    time.advance_to(kHour);
+    CHECK(report(first).starts_with("job: overdue by "));
+    time.advance_to(2 * kHour);
+    CHECK(report(second) == "");
+    time.advance_to(14 * kHour);
+    CHECK(report(second).starts_with("job: overdue by "));
+    CHECK(report(first) == "");
+  }
+}
+
+TEST_CASE("--overdue since 1.1.0 agrees with this version after its --pause and --resume") {
   SKIP_UNLESS(has_released());
   for (const std::string argument : {"*", "job"}) {
     // The job has succeeded, has failed, or has missed a time before the pause.
@@ -100,7 +124,8 @@ TEST_CASE("--overdue of 1.1.0 agrees with this version after its --pause and --r
       RedisServer server;
       VirtualTime time(server);
       const auto check_both = [&time](int status) {
-        for (const Version version : {Version::format4, Version::current}) {
+        for (const Version version :
+             {Version::format4, Version::format4_extended, Version::current}) {
           CAPTURE(static_cast<int>(version));
           const Args check{"--history", "--overdue", "15m"};
           CHECK_EXIT(time.launch(check, program_of(version)).run(), exit_with(status));

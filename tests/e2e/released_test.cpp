@@ -26,10 +26,11 @@ using ReleasedArgs = std::vector<std::string>;
 
 /// Each released version with the current one, in both orders.
 constexpr std::pair<Version, Version> kPairs[] = {
-    {Version::format1, Version::current}, {Version::current, Version::format1},
-    {Version::format2, Version::current}, {Version::current, Version::format2},
-    {Version::format3, Version::current}, {Version::current, Version::format3},
-    {Version::format4, Version::current}, {Version::current, Version::format4}};
+    {Version::format1, Version::current},          {Version::current, Version::format1},
+    {Version::format2, Version::current},          {Version::current, Version::format2},
+    {Version::format3, Version::current},          {Version::current, Version::format3},
+    {Version::format4, Version::current},          {Version::current, Version::format4},
+    {Version::format4_extended, Version::current}, {Version::current, Version::format4_extended}};
 
 /// Runs the probe under the lock "job" with the given version of redlock-run.
 Launch job(Version version, const Quorum& quorum, const ReleasedArgs& options,
@@ -302,13 +303,15 @@ ProcessResult run_version(Version version, const Quorum& quorum, const ReleasedA
   return Launch({program_of(version)}).args(quorum.arguments()).args(args).run();
 }
 
-TEST_CASE("versions 1.0.0 and 1.1.0 share successes and attempts in both directions") {
+TEST_CASE("versions since 1.0.0 share successes and attempts in both directions") {
   SKIP_UNLESS(has_released());
   for (const std::size_t servers : {1U, 3U}) {
     for (const auto& [first, second] : {std::pair(Version::format3, Version::current),
                                         std::pair(Version::current, Version::format3),
                                         std::pair(Version::format4, Version::current),
-                                        std::pair(Version::current, Version::format4)}) {
+                                        std::pair(Version::current, Version::format4),
+                                        std::pair(Version::format4_extended, Version::current),
+                                        std::pair(Version::current, Version::format4_extended)}) {
       CAPTURE(servers);
       CAPTURE(static_cast<int>(first));
       const Quorum quorum(servers);
@@ -333,7 +336,8 @@ TEST_CASE("versions 1.0.0 and 1.1.0 share successes and attempts in both directi
 TEST_CASE("version 1.0.0 runs a forgotten occurrence again, whichever version has started it") {
   SKIP_UNLESS(has_released());
   for (const std::size_t servers : {1U, 3U}) {
-    for (const Version first : {Version::format3, Version::format4, Version::current}) {
+    for (const Version first :
+         {Version::format3, Version::format4, Version::format4_extended, Version::current}) {
       CAPTURE(servers);
       CAPTURE(static_cast<int>(first));
       const Quorum quorum(servers);
@@ -390,7 +394,8 @@ TEST_CASE("released versions read a job with archives, notices and a forwarded s
   CHECK(contains(once.run("dropped").err, "was skipped"));
   holder.signal(SIGTERM);
   CHECK_EXIT(holder.wait(), exit_with(0));
-  for (const Version old : {Version::format2, Version::format3, Version::format4}) {
+  for (const Version old :
+       {Version::format2, Version::format3, Version::format4, Version::format4_extended}) {
     for (const char* const prefix : {"lock:", ""}) {
       const ProcessResult listing = run_version(old, quorum, {"--history", "--prefix", prefix});
       CHECK_EXIT(listing, exit_with(0));
@@ -525,6 +530,25 @@ TEST_CASE("released versions share a job with a timer, and ignore its repeated s
     CHECK_EXIT(old({"--history", "--overdue", "15m"}), exit_with(0));
     time.advance_to(2 * VirtualTime::kDay + VirtualTime::kHour);
     CHECK_EXIT(old({"--history", "--overdue", "15m"}), exit_with(1));
+  }
+}
+
+TEST_CASE("1.2.0 shares the occurrences of a calendar expression, and monitors them") {
+  SKIP_UNLESS(has_released());
+  for (const auto& [first, second] : {std::pair(Version::format4_extended, Version::current),
+                                      std::pair(Version::current, Version::format4_extended)}) {
+    CAPTURE(static_cast<int>(first));
+    RedisServer server;
+    VirtualTime time(server);
+    const ReleasedArgs timer{"-q", "--schedule", "Mon..Fri 02:30", "job", "echo", "ran"};
+    const ReleasedArgs check{"--history", "--overdue", "15m"};
+    CHECK(time.launch(timer, program_of(first)).run().out == "ran\n");
+    time.host = "web2";
+    const ProcessResult skipped = time.launch(timer, program_of(second)).run();
+    CHECK_SAFETY(skipped.out + skipped.err == "");
+    CHECK_EXIT(time.launch(check, program_of(second)).run(), exit_with(0));
+    time.advance_to(VirtualTime::kDay + VirtualTime::kHour);
+    CHECK_EXIT(time.launch(check, program_of(second)).run(), exit_with(1));
   }
 }
 

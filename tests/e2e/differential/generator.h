@@ -22,7 +22,7 @@ class Generator {
   explicit Generator(std::uint64_t seed) : random_(seed) {}
 
   Scenario next() {
-    oldest_ = pick({k010, k010b, k100, k100, k100, k110});
+    oldest_ = pick({k010, k010b, k100, k100, k100, k110, k120});
     Scenario scenario{.oldest = oldest_, .servers = servers()};
     const std::string name = chance(35) ? pick(kWildcardNames) : pick(kPlainNames);
     const bool has_holder = scenario.servers == Servers::one && chance(12);
@@ -35,7 +35,8 @@ class Generator {
     }
 
     Step first = has_holder || chance(50) ? run(name, has_holder) : action(name);
-    const bool only_reads = first.has_any({"--status", "--list", "--history", "--check"});
+    const bool only_reads =
+        first.has_any({"--status", "--list", "--history", "--check"}) && !first.has("--remind");
     // Without a quorum, it is a race whether a holder is noticed before --on-error applies.
     if (scenario.servers == Servers::two_of_three_down && first.has("--on-error"))
       scenario.jobs.clear();
@@ -145,7 +146,8 @@ class Generator {
     Step step{.name = name};
     add_options(step, kRunOptions, pick({0, 1, 1, 2, 3}));
     if (oldest_ >= k100 && chance(45)) {
-      step.settings.push_back(chance(4) ? Setting{"--schedule", daily_calendar()} : occurrence());
+      const bool is_timer = chance(oldest_ >= k120 ? 30 : 4);
+      step.settings.push_back(is_timer ? Setting{"--schedule", daily_calendar()} : occurrence());
       if (chance(30)) step.settings.push_back({"--attempts", pick({"1", "2", "inf"})});
       if (oldest_ >= k110 && step.has("--schedule") && chance(40))
         step.settings.push_back({"--max-delay", pick({"10m", "1d", "inf"})});
@@ -185,6 +187,8 @@ class Generator {
       if (chance(40)) step.settings.push_back({"--within", pick({"1h", "7d", "365d"})});
       if (oldest_ >= k110 && chance(35))
         step.settings.push_back({"--overdue", pick({"15m", "5d"})});
+      if (oldest_ >= k120 && step.has_any({"--within", "--overdue"}) && chance(50))
+        step.settings.push_back({"--remind", pick({"12h", "7d"})});
       if (chance(10)) step.settings.push_back({"--metrics-file", "metrics.prom", form()});
     } else if (chance(70)) {
       step.settings.push_back({"--status"});

@@ -18,9 +18,10 @@ constexpr Version k010 = Version::format1;
 constexpr Version k010b = Version::format2;
 constexpr Version k100 = Version::format3;
 constexpr Version k110 = Version::format4;
+constexpr Version k120 = Version::format4_extended;
 
 inline std::string name_of(Version version) {
-  constexpr const char* kNames[] = {"0.1.0", "0.1.0b", "1.0.0", "1.1.0", "this version"};
+  constexpr const char* kNames[] = {"0.1.0", "0.1.0b", "1.0.0", "1.1.0", "1.2.0", "this version"};
   return kNames[static_cast<int>(version)];
 }
 
