@@ -34,6 +34,18 @@ struct Comparison {
     old = now;
     diverged = true;
   }
+  /// True if this version has answered after the servers returned, or has a reason to wait on.
+  bool has_outlasted_outage() const {
+    if (scenario.outage->length == Outage::Length::permanent) return now.end == End::still_waiting;
+    if (now.end == End::after_return) return now.status != exit_with(69);
+    const Job* job = scenario.job(step.name);
+    return now.end == End::still_waiting && step.has_value("--wait", {"1h", "inf"}) &&
+           job != nullptr && job->may_block();
+  }
+  /// Where the release has given up during the outage, this version may wait for its end.
+  void allow_longer_wait() {
+    if (scenario.outage && old.end < End::after_return && has_outlasted_outage()) allow_anything();
+  }
   void allow_members(const std::string& prefix) {
     std::erase_if(old.members,
                   [&](const auto& member) { return member.first.starts_with(prefix); });
@@ -59,6 +71,7 @@ struct Comparison {
       if (before != after) found += what + "\n  before: " + before + "\n  now:    " + after + "\n";
     };
     compare("status", old.status, now.status);
+    compare("end", name_of(old.end), name_of(now.end));
     compare("COMMAND ran", old.ran ? "yes" : "no", now.ran ? "yes" : "no");
     compare("output", joined(old.output), joined(now.output));
     const bool mail_differs = step.has("--quiet") && old.errors.empty() != now.errors.empty();

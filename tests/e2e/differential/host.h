@@ -35,6 +35,20 @@ struct Invocation {
     arguments.insert(arguments.end(), step.command.begin(), step.command.end());
   }
 
+  /// Runs in `directory`, and writes the configuration file there as `file_name`.
+  Launch launch(Version version, const TempDir& directory, const std::string& file_name) const {
+    Launch result({program_of(version)});
+    result.args(arguments).cwd(directory.path()).env("TZ", "UTC");
+    std::string content;
+    for (const std::string& line : file) content += line + "\n";
+    if (!file.empty()) result.env("REDLOCK_RUN_CONFIG", directory.write(file_name, content, 0600));
+    for (const std::string& variable : environment) {
+      const std::size_t equals = variable.find('=');
+      result.env(variable.substr(0, equals), variable.substr(equals + 1));
+    }
+    return result;
+  }
+
   /// In the style of a shell command.
   std::string text() const {
     std::string line;
@@ -112,11 +126,7 @@ class Host {
       urls_.push_back("redis://" + normalizer_.addresses.back());
       quorum_[i].command({"FLUSHALL"});
       if (is_down || (servers == Servers::one_of_three_empty && i == 1)) continue;
-      for (const StoredKey& key : keys) {
-        Words command{"SET", key.name, key.value};
-        if (key.expiry != 0) command.insert(command.end(), {"PXAT", std::to_string(key.expiry)});
-        REQUIRE(quorum_[i].command(command).text == "OK");
-      }
+      for (const StoredKey& key : keys) key.store_on(quorum_[i]);
     }
     if (!scenario.holder) return;
     Pipe input;
@@ -188,20 +198,10 @@ class Host {
   }
 
   Launch launch(const Step& step, Version version) const {
-    const Invocation invocation(step, urls_);
-    std::string file;
-    for (const std::string& line : invocation.file) file += line + "\n";
     // COMMAND can start a nested run with $NESTED.
     std::string nested = program_of(version) + " -q --min-uptime 0";
     for (const std::string& url : urls_) nested += " -r " + url;
-    Launch result({program_of(version)});
-    result.args(invocation.arguments).cwd(directory_.path()).env("TZ", "UTC").env("NESTED", nested);
-    if (!file.empty()) result.env("REDLOCK_RUN_CONFIG", directory_.write("conf", file, 0600));
-    for (const std::string& variable : invocation.environment) {
-      const std::size_t equals = variable.find('=');
-      result.env(variable.substr(0, equals), variable.substr(equals + 1));
-    }
-    return result;
+    return Invocation(step, urls_).launch(version, directory_, "conf").env("NESTED", nested);
   }
 
   const Version version_;

@@ -1,9 +1,6 @@
 // Every intended difference from a released version. Add one only if CHANGELOG.md announces it, or
 // if it corrects a wrong result.
 //
-// Elapsed time is not compared, and no server returns during a step. The longer waits for
-// unavailable servers since 1.1.0 therefore have no entry; outage_test.cpp covers them.
-//
 // These corrections are intended too, but the generator does not produce their inputs:
 //   - An empty `redis` line or --config is refused. It selected the local server.
 //   - Errors about the configuration file omit its text, which could be a password.
@@ -44,14 +41,6 @@ inline std::vector<Intended> intended_since_110() {
     if (c.step.has("--wait") && c.old.could_not_execute() && c.may_be_blocked()) c.allow_anything();
   };
   return {
-      {k010,
-       k110,
-       "the version and the help text describe this version",
-       [](Comparison& c) {
-         if (c.step.has_any({"--version", "--help"})) c.old.output = c.now.output;
-       },
-       {.oldest = k100, .steps = {{{{"--help"}}}}}},
-
       {k100,
        k110,
        "--schedule accepts calendar expressions",
@@ -155,6 +144,115 @@ inline std::vector<Intended> intended_since_110() {
            c.allow_anything();
        },
        {.steps = {{{{"--max-delay", "300", Form::variable}}, "job", {"./job"}}}}},
+  };
+}
+
+/// The differences that this version has introduced.
+inline std::vector<Intended> intended_since_120() {
+  const Setting long_timeout{"--connect-timeout", "1h"};
+  return {
+      {k010,
+       k120,
+       "the version and the help text describe this version",
+       [](Comparison& c) {
+         if (c.step.has_any({"--version", "--help"})) c.old.output = c.now.output;
+       },
+       {.oldest = k100, .steps = {{{{"--help"}}}}}},
+
+      {k110,
+       k120,
+       "--on-error run stops waiting for the servers in time to start COMMAND",
+       [](Comparison& c) {
+         if (c.step.has_value("--on-error", {"run"}) &&
+             c.step.has_value("--max-delay", {kEndsSoon}) && !c.old.ran && c.now.ran &&
+             c.now.end == End::at_once)
+           c.allow_anything();
+       },
+       {.oldest = k110,
+        .outage = Outage{},
+        .steps = {{{{"--wait", "1h"},
+                    {"--on-error", "run"},
+                    {"--schedule", kDueNow},
+                    {"--max-delay", kEndsSoon}},
+                   "job",
+                   {"./job"}}}}},
+
+      {k110,
+       k120,
+       "--connect-timeout inf retries without limit",
+       [](Comparison& c) {
+         if (!c.scenario.outage || !c.step.has_value("--connect-timeout", {"inf"})) return;
+         if (c.step.has("--wait") && !c.step.has("--schedule")) return;
+         // With a brief outage, only the result shows that the release has given up.
+         const bool has_given_up =
+             c.old.end < End::after_return || c.old.status == exit_with(69) ||
+             (c.step.has("--on-error") && c.scenario.outage->length == Outage::Length::brief);
+         if (has_given_up && c.has_outlasted_outage()) c.allow_anything();
+       },
+       {.oldest = k110,
+        .outage = Outage{},
+        .steps = {{{{"--connect-timeout", "inf"}}, "job", {"./job"}}}}},
+
+      {k120,
+       k120,
+       "a run that does not wait for the lock answers soon after the servers have returned",
+       [](Comparison& c) {
+         if (c.step.has_occurrence() && !c.step.has_value("--wait", {"1h", "inf"}) &&
+             c.old.end == End::still_waiting && c.now.end == End::after_return &&
+             c.now.status == exit_with(75))
+           c.allow_anything();
+       },
+       {.oldest = k110,
+        .servers = Servers::three,
+        .outage = Outage{.servers = 2},
+        .jobs = {{"job", Past::held, k110}},
+        .steps = {{{long_timeout, {"--once-for", "v1"}}, "job", {"./job"}}}}},
+
+      {k110,
+       k120,
+       "a run that is past --max-delay waits for a silent server no longer than by default",
+       [](Comparison& c) {
+         if (c.step.has_value("--schedule", {daily_schedule()}) &&
+             c.step.has_value("--max-delay", {"10m"}) && c.step.has("--connect-timeout") &&
+             c.old.end == End::still_waiting && c.now.end == End::after_waiting && !c.now.ran)
+           c.allow_anything();
+       },
+       {.oldest = k110,
+        .outage = Outage{Outage::Kind::silent, Outage::Length::permanent},
+        .steps = {{{long_timeout, {"--schedule", daily_schedule()}, {"--max-delay", "10m"}},
+                   "job",
+                   {"./job"}}}}},
+  };
+}
+
+/// The longer waits for unavailable servers that 1.2.0 announces.
+inline std::vector<Intended> intended_for_outages() {
+  return {
+      {k110,
+       k110,
+       "a run waits for unavailable servers for an explicit --connect-timeout",
+       [](Comparison& c) {
+         // Without --schedule, -w limits the whole wait.
+         if (c.step.has("--schedule")
+                 ? c.step.has_value("--connect-timeout", {"1h", "inf"})
+                 : c.step.has_value("--connect-timeout", {"1h"}) && !c.step.has("--wait"))
+           c.allow_longer_wait();
+       },
+       {.oldest = k110,
+        .outage = Outage{},
+        .steps = {{{{"--connect-timeout", "1h"}}, "job", {"./job"}}}}},
+
+      {k110,
+       k110,
+       "a scheduled run without a fallback waits five minutes for unavailable servers",
+       [](Comparison& c) {
+         if (c.step.has_value("--schedule", {kDueNow}) &&
+             !c.step.has_any({"--connect-timeout", "--on-error"}))
+           c.allow_longer_wait();
+       },
+       {.oldest = k110,
+        .outage = Outage{},
+        .steps = {{{{"--schedule", kDueNow}}, "job", {"./job"}}}}},
   };
 }
 
@@ -601,8 +699,8 @@ inline std::vector<Intended> intended_since_010() {
 
 inline std::vector<Intended> intended_differences() {
   std::vector<Intended> all;
-  for (const auto& part :
-       {intended_since_110(), intended_for_pauses(), intended_since_100(), intended_since_010()})
+  for (const auto& part : {intended_since_120(), intended_since_110(), intended_for_outages(),
+                           intended_for_pauses(), intended_since_100(), intended_since_010()})
     all.insert(all.end(), part.begin(), part.end());
   return all;
 }

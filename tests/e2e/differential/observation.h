@@ -23,6 +23,7 @@ inline bool any_contains(const Words& lines, const std::string& phrase) {
 struct Observation {
   std::string status;
   bool ran = false;
+  End end = End::at_once;
   /// The lines of standard output that are not JSON.
   Words output;
   /// By path: the values in JSON output ("stdout/runs/0/host"), in the result file

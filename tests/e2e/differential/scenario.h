@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "e2e/differential/outage.h"
 #include "e2e/released_programs.h"
 
 namespace redlock::test::differential {
@@ -63,6 +64,9 @@ struct Step {
     return has(options, [](const Setting&) { return true; });
   }
   bool has(const std::string& option) const { return has_any({option}); }
+  bool has_value(const std::string& option, const Words& values) const {
+    return has({option}, [&](const Setting& s) { return std::ranges::count(values, s.value) > 0; });
+  }
   bool has_occurrence() const {
     return has({"--schedule", "--once-for"}, [](const Setting& s) { return !s.is_preset(); });
   }
@@ -141,6 +145,8 @@ struct Scenario {
   /// releases have offered nothing for it, and are not compared.
   Version oldest = k010;
   Servers servers = Servers::one;
+  /// With an outage, `servers` is `one` or `three`, and the only step is a run.
+  std::optional<Outage> outage = {};
   std::vector<Job> jobs = {};
   /// A run of `oldest` that holds its lock until the first step waits for it, or has ended.
   /// It then installs the programs of a deployment.

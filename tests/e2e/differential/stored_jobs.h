@@ -19,6 +19,12 @@ struct StoredKey {
   std::string value;
   /// In milliseconds since the epoch; 0 if the key does not expire.
   long long expiry;
+
+  void store_on(RedisServer& server) const {
+    Words command{"SET", name, value};
+    if (expiry != 0) command.insert(command.end(), {"PXAT", std::to_string(expiry)});
+    REQUIRE(server.command(command).text == "OK");
+  }
 };
 
 class StoredJobs {

@@ -1,0 +1,99 @@
+// Finds the differences between two versions that intended.h does not explain.
+#pragma once
+
+#include <cstdint>
+#include <cstdlib>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "e2e/differential/host.h"
+#include "e2e/differential/intended.h"
+
+namespace redlock::test::differential {
+
+/// The observations of each step, by version.
+using Results = std::map<Version, std::vector<Observation>>;
+
+/// An execution can differ by chance: a short timeout expires on a busy machine, or a pid equals
+/// another number in the output. A change of behavior appears in each of this many executions.
+constexpr int kExecutions = 3;
+
+/// The default is fixed, because about one seed in 25 reaches a harmless difference of an earlier
+/// release that intended.h does not list yet. Try other seeds before a release.
+inline std::uint64_t differential_seed() {
+  const char* const seed = std::getenv("DIFFERENTIAL_SEED");
+  return seed == nullptr ? 1 : std::stoull(seed);
+}
+
+inline std::string describe(const Scenario& scenario) {
+  std::string text = "\nservers: " + name_of(scenario.servers) + "\n";
+  if (scenario.outage) text += "outage: " + scenario.outage->text() + "\n";
+  for (const Job& job : scenario.jobs) {
+    text += "job '" + job.name + "': " + name_of(job.past) + ", by " + name_of(job.writer) + ", " +
+            std::to_string(job.days_ago) + " days ago\n";
+  }
+  if (scenario.holder) text += "holder: " + Invocation(*scenario.holder, {"URL"}).text() + "\n";
+  for (const Step& step : scenario.steps) text += "$ " + Invocation(step, {"URL"}).text() + "\n";
+  return text;
+}
+
+/// Each method returns a description of the fault, or an empty string.
+class Verdict {
+ public:
+  /// `subject` is compared with the earlier releases.
+  explicit Verdict(Version subject = Version::current) : subject_(subject) {
+    std::erase_if(intended_, [subject](const Intended& entry) { return entry.last >= subject; });
+  }
+
+  const std::vector<Intended>& intended() const { return intended_; }
+
+  /// The unintended differences from the latest release that has any.
+  std::string unintended(const Scenario& scenario, const Results& results) const {
+    for (auto release = results.rbegin(); release != results.rend(); ++release) {
+      if (release->first >= subject_) continue;
+      if (std::string found = unintended(scenario, results, release->first); !found.empty())
+        return found;
+    }
+    return "";
+  }
+
+  /// The same for the example of `entry`, which must also need that entry.
+  std::string example_fault(const Intended& entry, const Results& results) const {
+    std::string fault = unintended(entry.example, results);
+    for (const auto& [release, steps] : results) {
+      if (release >= entry.first && release <= entry.last &&
+          unintended(entry.example, results, release, &entry).empty())
+        fault += "the entry is not needed for " + name_of(release) + "\n";
+    }
+    return fault;
+  }
+
+ private:
+  /// The differences from `release` that no intended one, other than `ignored`, explains.
+  std::string unintended(const Scenario& scenario, const Results& results, Version release,
+                         const Intended* ignored = nullptr) const {
+    const std::vector<Observation>& current = results.at(subject_);
+    for (std::size_t i = 0; i < scenario.steps.size(); ++i) {
+      Comparison comparison{scenario, scenario.steps[i], results.at(release)[i], current[i]};
+      if (i > 0) {
+        comparison.previous = &scenario.steps[i - 1];
+        comparison.previous_result = &current[i - 1];
+      }
+      for (const Intended& entry : intended_) {
+        if (!comparison.diverged && &entry != ignored && release >= entry.first &&
+            release <= entry.last)
+          entry.allow(comparison);
+      }
+      if (const std::string found = comparison.differences(); !found.empty())
+        return "step " + std::to_string(i + 1) + " differs from " + name_of(release) + ": " + found;
+      if (comparison.diverged) break;
+    }
+    return "";
+  }
+
+  Version subject_;
+  std::vector<Intended> intended_ = intended_differences();
+};
+
+}  // namespace redlock::test::differential
