@@ -55,8 +55,7 @@ struct Normalizer {
   Words pids;
 
   std::string text(std::string input) const {
-    for (std::size_t i = 0; i < addresses.size(); ++i)
-      replace_all(input, addresses[i], "<server " + std::to_string(i) + ">");
+    input = without_ports(input);
     replace_all(input, "less than 1s", "0ms");
     std::string result;
     for (std::size_t at = 0; at < input.size();) {
@@ -92,7 +91,7 @@ struct Normalizer {
     if (line.starts_with('#')) return;
     const std::string series = line.substr(0, line.rfind(' '));
     const double value = std::stod(line.substr(series.size()));
-    std::string& member = to.members["metrics/" + series];
+    std::string& member = to.members["metrics/" + without_ports(series)];
     if (contains(series, "_timestamp_seconds") && value > 0) {
       member = time(value);
     } else {
@@ -101,6 +100,11 @@ struct Normalizer {
   }
 
  private:
+  std::string without_ports(std::string input) const {
+    for (std::size_t i = 0; i < addresses.size(); ++i)
+      replace_all(input, addresses[i], "<server " + std::to_string(i) + ">");
+    return input;
+  }
   static std::string hours(double seconds) {
     return "<" + std::to_string(std::lround(seconds / 3600)) + "h>";
   }
