@@ -24,25 +24,27 @@ using redis::Url;
 /// directs it. It has one connection at a time.
 class RoutedQuery {
  public:
-  /// Connects to `handler.endpoint`. `router` and `handler` must outlive the query. `timeout`
-  /// applies to each connection attempt and each batch.
+  /// Connects to `handler.endpoint`. `router`, `handler` and `silent` must outlive the query. The
+  /// timeout of a node applies to each connection attempt and each batch, and is at most `limit`.
   RoutedQuery(const redis::IoContext& io, redis::Router& router, redis::SessionOptions options,
-              Pipeline& handler, Duration timeout)
+              Pipeline& handler, SilentNodes& silent, Duration limit)
       : io_(io),
         router_(router),
         options_(std::move(options)),
         handler_(handler),
-        timeout_(timeout) {
+        silent_(silent),
+        limit_(limit) {
     connect(handler.endpoint);
   }
 
   Pipeline& handler() { return handler_; }
   bool finished() const { return !query_; }
   bool succeeded() const { return finished() && !handler_.failure; }
+  bool is_at_silent_node() const { return query_ && silent_.contains(query_->node().display()); }
 
-  void limit_to(Duration timeout) {
-    timeout_ = std::min(timeout_, timeout);
-    if (query_) query_->limit_to(timeout_);
+  void limit_to(Duration limit) {
+    limit_ = std::min(limit_, limit);
+    if (query_) query_->limit_to(limit_);
   }
 
  private:
@@ -56,7 +58,7 @@ class RoutedQuery {
   void connect(const Endpoint& node) {
     query_ = std::make_unique<Query>(io_, node, options_, std::bind_front(&RoutedQuery::next, this),
                                      [this] { on_closed(); });
-    query_->start(timeout_);
+    query_->start(std::min(limit_, silent_.timeout_of(node.display())));
   }
 
   /// Returns the commands for the connected node. If there are none, the connection closes.
@@ -123,7 +125,8 @@ class RoutedQuery {
 
   void on_closed() {
     const std::unique_ptr<Query> closed = std::exchange(query_, nullptr);
-    std::optional<redis::Failure> failure = closed->failure();
+    std::optional<redis::Failure> failure =
+        silent_.record(closed->node().display(), closed->waited(), closed->failure());
     if (!failure && !unsent_.empty()) return connect(unsent_.front().route.to);
     handler_.server = handler_.endpoint.display();
     handler_.certificate_expiry = closed->certificate_expiry();
@@ -139,7 +142,8 @@ class RoutedQuery {
   redis::Router& router_;
   const redis::SessionOptions options_;
   Pipeline& handler_;
-  Duration timeout_;
+  SilentNodes& silent_;
+  Duration limit_;
   std::unique_ptr<Query> query_;
   /// The handler's current batch, and the latest reply to each command.
   Query::Batch commands_;
@@ -152,16 +156,16 @@ class RoutedQuery {
 class ServerQueries {
  public:
   ServerQueries(const redis::IoContext& io, const redis::ServerConfig& servers,
-                const core::Timing& timing, std::size_t index, Scope scope,
+                const core::Timing& timing, SilentNodes& silent, std::size_t index, Scope scope,
                 const AddHandler& add_handler)
       : io_(io),
         url_(servers.urls[index]),
         credentials_(servers.sentinel),
         timing_(timing),
+        silent_(silent),
         index_(index),
         scope_(scope),
         add_handler_(add_handler),
-        timeout_(timing.connect_timeout),
         sentinels_(io, url_, servers.sentinel,
                    [this](const Sentinels::Found& found) { on_found(found); }),
         router_(url_) {}
@@ -171,7 +175,7 @@ class ServerQueries {
       if (url_.kind == Url::Kind::sentinel) query(url_.endpoints);
       return;
     }
-    if (url_.kind == Url::Kind::sentinel) return sentinels_.start(timeout_, Sentinels::Need::any);
+    if (url_.kind == Url::Kind::sentinel) return ask_sentinels(Sentinels::Need::any);
     seeds_ = router_.in_order();
     if (url_.kind == Url::Kind::cluster) return try_seed();
     query({seeds_.front()});
@@ -184,14 +188,13 @@ class ServerQueries {
     for (const Endpoint& node : nodes) {
       Pipeline& handler = new_handler();
       handler.endpoint = node;
-      queries_.emplace_back(io_, router_, options, handler, timeout_);
+      queries_.emplace_back(io_, router_, options, handler, silent_, limit_);
     }
   }
 
   /// Asks the Sentinels whether the node is still the master; if not, the handler gets a failure.
   void confirm_master() {
-    if (url_.kind == Url::Kind::sentinel && succeeded())
-      sentinels_.start(timeout_, Sentinels::Need::all);
+    if (url_.kind == Url::Kind::sentinel && succeeded()) ask_sentinels(Sentinels::Need::all);
   }
 
   bool finished() const {
@@ -203,13 +206,24 @@ class ServerQueries {
     return !queries_.empty() && std::ranges::all_of(queries_, &RoutedQuery::succeeded);
   }
 
-  void limit_to(Duration timeout) {
-    timeout_ = std::min(timeout_, timeout);
-    if (seed_query_) seed_query_->limit_to(timeout_);
-    for (RoutedQuery& running : queries_) running.limit_to(timeout_);
+  /// Shortens the timeouts, because a quorum of the servers has completed within `elapsed`.
+  void on_quorum(Duration elapsed) {
+    limit_ = std::min(limit_, elapsed + timing_.connect_limit());
+    if (seed_query_) seed_query_->limit_to(limit_);
+    for (RoutedQuery& running : queries_)
+      running.limit_to(running.is_at_silent_node() ? elapsed + SilentNodes::kMinTimeout : limit_);
   }
 
  private:
+  Duration timeout_of(const std::string& node) const {
+    return std::min(limit_, silent_.timeout_of(node));
+  }
+
+  void ask_sentinels(Sentinels::Need need) {
+    asked_at_ = os::EventLoop::now();
+    sentinels_.start(timeout_of(url_.display()), need);
+  }
+
   Pipeline& new_handler() {
     Pipeline& handler = *add_handler_(index_);
     handler.server_index = index_;
@@ -217,19 +231,17 @@ class ServerQueries {
     return handler;
   }
 
-  void on_confirmation(const Sentinels::Found& found) {
-    Pipeline& handler = queries_.front().handler();
-    if (found.masters.empty()) {
-      handler.failure = found.failure;
+  void on_found(const Sentinels::Found& found) {
+    const std::optional<redis::Failure> failure =
+        silent_.record(url_.display(), os::EventLoop::now() - asked_at_,
+                       found.masters.empty() ? std::optional(found.failure) : std::nullopt);
+    if (queries_.empty() && !failure) return query({found.masters.front()});
+    Pipeline& handler = queries_.empty() ? new_handler() : queries_.front().handler();
+    if (failure) {
+      handler.failure = failure;
     } else if (found.superseded || found.masters.front() != handler.endpoint) {
       handler.failure = redis::transient("a failover is in progress, which may discard the change");
     }
-  }
-
-  void on_found(const Sentinels::Found& found) {
-    if (!queries_.empty()) return on_confirmation(found);
-    if (!found.masters.empty()) return query({found.masters.front()});
-    new_handler().failure = found.failure;
   }
 
   void try_seed() {
@@ -242,8 +254,9 @@ class ServerQueries {
     };
     seed_query_ = std::make_unique<Query>(io_, seed, redis::session_options(url_), next,
                                           [this] { on_seed_closed(); });
-    const Duration share = std::min(timeout_, timing_.initial_connect_limit());
-    seed_query_->start(seeds_.empty() ? timeout_ : share);
+    const Duration timeout = timeout_of(seed.display());
+    seed_query_->start(seeds_.empty() ? timeout
+                                      : std::min(timeout, timing_.initial_connect_limit()));
   }
 
   /// Starts the queries after a seed's CLUSTER SLOTS, unless they need it and it has failed.
@@ -260,8 +273,10 @@ class ServerQueries {
 
   void on_seed_closed() {
     const std::unique_ptr<Query> closed = std::exchange(seed_query_, nullptr);
+    const std::optional<redis::Failure> failure =
+        silent_.record(closed->node().display(), closed->waited(), closed->failure());
     if (!queries_.empty()) return;
-    if (!first_failure_) first_failure_ = closed->failure();
+    if (!first_failure_) first_failure_ = failure;
     if (!seeds_.empty()) return try_seed();
     new_handler().failure = first_failure_;
   }
@@ -270,11 +285,13 @@ class ServerQueries {
   const Url& url_;
   const redis::SentinelCredentials& credentials_;
   const core::Timing& timing_;
+  SilentNodes& silent_;
   const std::size_t index_;
   const Scope scope_;
   const AddHandler& add_handler_;
-  Duration timeout_;
+  Duration limit_ = Duration::infinite();
   Sentinels sentinels_;
+  TimePoint asked_at_;
   redis::Router router_;
   std::deque<Endpoint> seeds_;
   std::unique_ptr<Query> seed_query_;
@@ -293,14 +310,19 @@ BatchClient::BatchClient(const redis::ServerConfig& servers, const core::Timing&
                          redis::Tls* tls, const os::InheritedSignals& signals)
     : servers_(servers),
       timing_(timing),
+      silent_(timing.connect_timeout),
       lookups_(loop_, servers.password, signals),
       lookup_cache_(loop_, lookups_, timing.connect_timeout),
       io_{.loop = loop_, .lookups = lookup_cache_, .tls = tls} {}
 
+void BatchClient::renew_timeout(Duration timeout) {
+  silent_ = SilentNodes(timeout);
+}
+
 void BatchClient::run(Scope scope, const AddHandler& add_handler) {
   std::list<ServerQueries> all;
   for (std::size_t i = 0; i < servers_.urls.size(); ++i) {
-    all.emplace_back(io_, servers_, timing_, i, scope, add_handler).start();
+    all.emplace_back(io_, servers_, timing_, silent_, i, scope, add_handler).start();
   }
   const TimePoint started = os::EventLoop::now();
   while (!std::ranges::all_of(all, &ServerQueries::finished)) {
@@ -308,8 +330,7 @@ void BatchClient::run(Scope scope, const AddHandler& add_handler) {
     const auto succeeded = std::ranges::count_if(all, &ServerQueries::succeeded);
     if (static_cast<std::size_t>(succeeded) < core::quorum_of(all.size())) continue;
     // A quorum is enough for a result, so an unresponsive minority gets a shorter timeout.
-    const Duration timeout = os::EventLoop::now() - started + timing_.connect_limit();
-    for (ServerQueries& server : all) server.limit_to(timeout);
+    for (ServerQueries& server : all) server.on_quorum(os::EventLoop::now() - started);
   }
   if (scope != Scope::update) return;
   for (ServerQueries& server : all) server.confirm_master();
@@ -318,7 +339,7 @@ void BatchClient::run(Scope scope, const AddHandler& add_handler) {
 
 void BatchClient::run(std::size_t index, const std::vector<Endpoint>& nodes,
                       const AddHandler& add_handler) {
-  ServerQueries server(io_, servers_, timing_, index, Scope::masters, add_handler);
+  ServerQueries server(io_, servers_, timing_, silent_, index, Scope::masters, add_handler);
   server.query(nodes);
   while (!server.finished()) loop_.wait_until(TimePoint::never());
 }

@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "client/silent_nodes.h"
 #include "core/timing_limits.h"
 #include "os/event_loop.h"
 #include "os/signals.h"
@@ -32,6 +33,13 @@ struct ServerResult {
   /// When the server's certificate expires, in seconds since the epoch; nullopt without TLS.
   std::optional<std::int64_t> certificate_expiry;
 };
+
+/// Whether `failure` may be due to a restart or a failover, so that waiting can help. An error such
+/// as a key of the wrong type is safe to retry too, but does not go away.
+inline bool is_outage(const redis::Failure& failure) {
+  return failure.is_retryable() &&
+         (failure.transient || failure.kind != redis::Failure::Kind::failed);
+}
 
 /// The base class of handlers. A handler produces the commands for one node, with one callback per
 /// command, and stores the results.
@@ -92,10 +100,14 @@ class BatchClient {
   BatchClient(const redis::ServerConfig& servers, const core::Timing& timing, redis::Tls* tls,
               const os::InheritedSignals& signals);
 
+  /// Replaces --connect-timeout for the following queries, and gives every node all of it again.
+  void renew_timeout(Duration timeout);
+
   /// Runs a `Handler(args..., server_index)` for each node in `scope` and returns them in the order
   /// of the URLs. If discovery fails, the server has one failed handler. An unresponsive node
-  /// takes at most twice --connect-timeout; cluster seeds are tried in turn. If CLUSTER SLOTS is
-  /// denied or not supported, only the seed is queried, and the handler must report that.
+  /// takes --connect-timeout once for all queries; see silent_nodes.h. Cluster seeds are tried in
+  /// turn. If CLUSTER SLOTS is denied or not supported, only the seed is queried, and the handler
+  /// must report that.
   template <class Handler, class... Args>
   std::list<Handler> query(Scope scope, const Args&... args) {
     std::list<Handler> results;
@@ -122,6 +134,7 @@ class BatchClient {
 
   const redis::ServerConfig& servers_;
   const core::Timing timing_;
+  SilentNodes silent_;
   os::EventLoop loop_;
   redis::ForkedLookups lookups_;
   redis::LookupCache lookup_cache_;

@@ -36,6 +36,8 @@ class Query {
   std::string pending() const;
   /// Why the query has ended early, if it has.
   const std::optional<Failure>& failure() const { return failure_; }
+  /// How long the current step has lasted or, in `done`, the last one.
+  Duration waited() const { return os::EventLoop::now() - step_started_; }
   const Endpoint& node() const { return node_; }
   /// When the server's certificate expires, in seconds since the epoch; nullopt without TLS.
   std::optional<std::int64_t> certificate_expiry() const { return certificate_ends_; }
