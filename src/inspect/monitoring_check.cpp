@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <initializer_list>
 
 #include "base/duration.h"
@@ -105,10 +106,12 @@ void MonitoringCheck::add_overdue(const job::Job& job) {
                     with_semicolons({"not overdue", job.pause ? pause : due, running_text(job),
                                      alternation_text(job)}));
   }
+  // A failure after a success is a new problem, even if it makes the same time due again.
+  const std::int64_t since = std::max(job.schedule->due, job.last_success().value_or(0));
   add_line(job, kExitCheckFailed,
            with_semicolons({overdue_text(job), due, running_text(job), last_run_text(job), pause,
                             alternation_text(job)}),
-           problem_start(job, job.schedule->due, job.schedule->due));
+           problem_start(job, since, job.schedule->due));
 }
 
 void MonitoringCheck::add_line(const job::Job& job, int code, const std::string& text,

@@ -61,6 +61,34 @@ Time latest_own_time(const Run& run, const Events& events) {
   return event == events.end() ? run.started : own_time(*event);
 }
 
+/// Whether `failure` has started after every success. The history has the exact order of its runs;
+/// other times come from the clocks of several hosts, and so need a margin.
+bool follows_every_success(const Event& failure, const Job& job, const Events& events) {
+  const RunHistory& history = job.history;
+  const auto is_later = [&failure](const Run& success, bool is_listed) {
+    if (is_listed && failure.is_listed) return success.start_age() <= failure.run->start_age();
+    return success.started + kLookAheadSeconds >= failure.time;
+  };
+  for (const Run& run : history.runs) {
+    if (run.is_success() && is_later(run, /*is_listed=*/true)) return false;
+  }
+  for (const Event& event : events) {
+    if (!event.is_success()) continue;
+    // No run can follow a success of its own occurrence, except on a server that has missed that.
+    const bool is_completed = event.counts && event.details.due == failure.details.due;
+    if (is_completed || is_later(*event.run, event.is_listed)) return false;
+  }
+  // The history keeps only the end of a success that it no longer lists.
+  return failure.is_listed || job.last_success().value_or(0) <= failure.end() + kLookAheadSeconds;
+}
+
+/// Whether `event` is a failed run with --schedule that no success has followed. Its time is due
+/// even if an earlier success has covered it. An unlisted cancelled start may have been a success.
+bool is_uncleared_failure(const Event& event, const Job& job, const Events& events) {
+  return event.has_schedule() && event.run->is_failure() && (event.counts || event.is_listed) &&
+         follows_every_success(event, job, events);
+}
+
 /// Rules 3 and 4: the first scheduled time after `time` that is neither paused nor acknowledged.
 Bounds first_unexcused(const Job& job, ScheduledTimes& times, Time time) {
   time = std::max({time, job.acknowledged.misses, job.pause_log.unknown_until});
@@ -73,9 +101,11 @@ Bounds first_unexcused(const Job& job, ScheduledTimes& times, Time time) {
   return {next == kUnknownTime ? time : next, next};
 }
 
-/// The due time of a job whose successes count for the times until `done`.
+/// The due time of a job whose successes count for the times until `done`. A run that may have
+/// succeeded is assumed to have done so at `assumed_success`, unless that is 0.
 Bounds due_after(const Job& job, const Events& events, ScheduledTimes& times, Time first_run,
-                 Time done) {
+                 Time done, Time assumed_success = 0) {
+  done = std::max(done, assumed_success);
   // Rule 1. This skips the time of the first run; the loop restores it unless that has succeeded.
   const Time before_schedule = first_run + kLookAheadSeconds;
   Bounds due = first_unexcused(job, times, std::max(done, before_schedule));
@@ -84,14 +114,16 @@ Bounds due_after(const Job& job, const Events& events, ScheduledTimes& times, Ti
     // Skip a start that was cancelled before COMMAND ran, but not a failure that was forgotten.
     if (!event.counts && !event.is_listed && !event.details.took_ms) continue;
     const Time started = scheduled_time(event, times);
-    if (started > done) due = {std::min(due.earliest, started), std::min(due.latest, started)};
+    if (started > done ||
+        (event.time > assumed_success && is_uncleared_failure(event, job, events)))
+      due = {std::min(due.earliest, started), std::min(due.latest, started)};
   }
   // Rule 2. Any run that started before the following time counts, because its success would cover
   // the due time. A later one does not, so that the alarm of a failing job stays on.
   const Run* const running = job.history.running();
   if (running != nullptr && due.latest != kUnknownTime &&
       latest_own_time(*running, events) < times.first_after(due.latest))
-    return first_unexcused(job, times, std::max(due.latest, before_schedule));
+    return first_unexcused(job, times, std::max({due.latest, done, before_schedule}));
   return due;
 }
 
@@ -104,7 +136,7 @@ void set_due_time(Schedule& schedule, const Job& job, const Events& events, Sche
   const Bounds due = due_after(job, events, times, first_run, done);
   schedule.due = due.earliest;
   schedule.latest_due = possibly_done > done
-                            ? due_after(job, events, times, first_run, possibly_done).latest
+                            ? due_after(job, events, times, first_run, done, possibly_done).latest
                             : due.latest;
   if (due.latest > job.now + kLookAheadSeconds) return;
   const Time following = times.first_after(due.latest);

@@ -4,8 +4,9 @@
 //   2. While a run for that time holds the lock, the job is due one scheduled time later.
 //   3. A time inside a pause is excused, and listed as skipped. A pause excuses no other time.
 //   4. --pause NAME also acknowledges an earlier miss or failure, and says so.
-// A time whose run has failed stays due until a success or rule 4, even if it was inside a pause or
-// the schedule has changed. "Due time" in redlock-run(1) has examples.
+// A time whose run has failed stays due until a later success or rule 4, even if an earlier success
+// has covered it, it was inside a pause or the schedule has changed. "Due time" in redlock-run(1)
+// has examples.
 #pragma once
 
 #include "job/scheduled_times.h"

@@ -43,15 +43,17 @@ struct DueRules {
     // Rule 1.
     Time due = first_unexcused_after(last_success);
     // A time whose run has failed stays due, even after a pause or a change of the schedule.
+    // Only a later success clears the failure of a run with --schedule.
     for (const Run& run : failures) {
-      if (time_of(run) > last_success) due = std::min(due, time_of(run));
+      if (time_of(run) > last_success || (run.time && run.start > last_success))
+        due = std::min(due, time_of(run));
     }
     if (!lock_holder) return due;
     // Rule 2. A run with an occurrence is for its own time. If it has none, or the job has already
     // succeeded for that time, it is for the due time, unless it has started after the next one.
     const Time own = time_of(*lock_holder);
     if (lock_holder->has_occurrence && own > last_success) due = std::min(due, own);
-    return own < times->first_after(due) ? first_unexcused_after(due) : due;
+    return own < times->first_after(due) ? first_unexcused_after(std::max(due, last_success)) : due;
   }
 
   /// Rule 3.

@@ -242,6 +242,96 @@ TEST_CASE("forgetting an occurrence does not end an alarm") {
   CHECK(job.overdue(night(1) + (2 * kHour)) == Answer::yes);
 }
 
+TEST_CASE("only a later success clears a failure") {
+  Nightly job = healthy();
+  const Time end = night(1) + (10 * kMinute);
+  SUBCASE("the run has waited for a manual success") {
+    job.finish(job.manual_run(night(1) - (10 * kMinute), 20 * kMinute));
+  }
+  SUBCASE("a success was forgotten") {
+    job.succeed(end - 1, 1);
+    job.server.forget(job.run_at(night(1), 0).occurrence, end);
+  }
+  SUBCASE("a manual success has cleared the first attempt") {
+    job.fail(night(1));
+    job.finish(job.manual_run(end - 1, 1));
+  }
+  CHECK(job.due(end) == night(2));
+  job.fail(end, 1);
+  CHECK(job.due(end + kHour) == night(1));
+  CHECK(job.overdue(end + kHour) == Answer::yes);
+  CHECK(job.state(end + kHour) == "failed");
+
+  Nightly acknowledged = job;
+  acknowledged.pause_by_name(end + kHour, end + kHour + 1);
+  CHECK(acknowledged.due(end + (2 * kHour)) == night(2));
+  Nightly retried = job;
+  retried.hold(end + kHour);
+  CHECK(retried.due(end + (2 * kHour)) == night(2));
+  job.finish(job.manual_run(end + 1, 1));
+  CHECK(job.due(end + kHour) == night(2));
+}
+
+TEST_CASE("a failure after a success stays due when the history no longer lists them") {
+  Nightly job = healthy();
+  StoredRun success = job.manual_run(night(1) - kHour, 2 * kHour);
+  SUBCASE("a manual success") {}
+  SUBCASE("a success with --once-for") {
+    success.occurrence = "v1";
+  }
+  job.finish(success);
+  job.fail(success.end, 1);
+  for (Time count = 1; count <= 25; ++count) {
+    StoredRun manual = job.manual_run(success.end + (count * kMinute), 1);
+    manual.result = RunState::failure;
+    job.finish(manual);
+    CHECK(job.due(manual.end) == night(1));
+  }
+  CHECK(job.due(night(200)) == night(1));
+}
+
+TEST_CASE("a run that dies after a manual success makes its time due") {
+  Nightly job = healthy();
+  job.finish(job.manual_run(night(1) - kHour, 2 * kHour));
+  job.hold(night(1) + kHour, kHour);
+  CHECK(job.overdue(night(1) + (2 * kHour) - 1) == Answer::no);
+  CHECK(job.due(night(1) + (2 * kHour)) == night(1));
+}
+
+TEST_CASE("a failed run without --schedule does not make a completed time due") {
+  Nightly job = healthy();
+  StoredRun run = job.manual_run(night(0) + kHour, kMinute);
+  run.result = RunState::failure;
+  SUBCASE("a manual run") {}
+  SUBCASE("a run with --once-for") {
+    run.occurrence = "v1";
+  }
+  job.finish(run);
+  CHECK(job.due(night(0) + (2 * kHour)) == night(1));
+}
+
+TEST_CASE("a start on a server that has missed the success does not make its time due") {
+  Nightly stale = healthy();
+  Nightly current = stale;
+  current.succeed(night(1));
+  stale.manual_run(0, 0);  // skips the run ID of the success
+  stale.hold(night(1) + kHour, kMinute);
+  const Time now = night(1) + (2 * kHour);
+  const JobCopy copy = current.server.read(now);
+  for (const JobCopy& third : {copy, test::failed_copy()})
+    CHECK(test::merged({copy, stale.server.read(now), third}, {}, now).schedule->due == night(2));
+}
+
+TEST_CASE("a failure after a success is uncertain if an unrecorded run has followed it") {
+  Nightly job = healthy();
+  job.finish(job.manual_run(night(1) - kHour, 2 * kHour));
+  job.fail(night(1) + kHour);
+  const Time now = night(1) + (3 * kHour);
+  JobCopy copy = job.server.read(now);
+  copy.locks[0].fence = (now - kHour) * 1000;
+  CHECK(is_overdue(test::merged({copy}, {}, now), kDefaultTolerance) == Answer::unknown);
+}
+
 TEST_CASE("a pause excuses the times until its end") {
   Nightly job = healthy();
   job.pause(night(0) + kHour, night(3) + kHour);
