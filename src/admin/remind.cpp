@@ -1,13 +1,13 @@
 // --remind: decides which alerts of a check this host prints. Each alert is stored as a notice, so
 // that the servers select one reporter, as for the incidents of a run.
 #include <fmt/format.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <functional>
 #include <set>
 
 #include "admin/actions.h"
+#include "admin/outage_wait.h"
 #include "client/notice_vote.h"
 #include "inspect/actions.h"
 #include "os/clock.h"
@@ -22,8 +22,6 @@ constexpr std::int64_t kForever = 100LL * 365 * 86'400;
 /// A quiet period ends up to this many seconds early, because cron starts each check with a
 /// different delay. Otherwise a daily check with --remind 1d would skip every other day.
 constexpr std::int64_t kStartJitter = 30;
-/// A longer outage is reported even if --connect-timeout is longer.
-constexpr Duration kMaxWait = Duration::seconds(300);
 
 /// A text that identifies the check by its options. Different checks may have different recipients,
 /// so each has its own state.
@@ -40,31 +38,9 @@ LockKey check_key(const config::Config& config) {
   return LockKey(fmt::format("{}redlock-run --remind {:016x}", config.lock.prefix, hash));
 }
 
-/// Fails if the server cannot be reached, or is not ready yet, as while it loads its data.
-class ReadyProbe : public client::Pipeline {
- public:
-  ReadyProbe(const LockKey& key, std::size_t /*index*/) : Pipeline(Routing::follow) {
-    send({"PTTL", key.get()}, [this](const redis::Reply& reply) {
-      if (redis::classify_unexpected(reply).transient) failure = redis::transient(reply.text);
-    });
-  }
-};
-
-/// Waits up to --connect-timeout for a quorum, so that a restart of the servers causes no mail.
-void wait_for_quorum(const config::Config& config, client::BatchClient& client) {
-  const TimePoint end = os::boot_now() + std::min(config.lock.timing.connect_timeout, kMaxWait);
-  for (;;) {
-    job::Problems outages =
-        job::problems_of(client.query<ReadyProbe>(client::Scope::one, check_key(config)));
-    std::erase_if(outages, [](const job::Problem& one) { return !one.failure.is_retryable(); });
-    if (job::has_quorum(outages, config.servers.urls.size()) || os::boot_now() >= end) return;
-    ::sleep(1);
-  }
-}
-
 /// Stores `alerts` and sets their `is_repeat`. Returns the votes; see client::vote_on_notices().
 std::vector<client::NoticeVote> vote(const config::Config& config, client::BatchClient& client,
-                                     const std::vector<inspect::Alert*>& alerts,
+                                     OutageWait& wait, const std::vector<inspect::Alert*>& alerts,
                                      const std::set<std::size_t>& failing) {
   if (alerts.empty()) return {};
   const std::string check = check_id(config);
@@ -81,19 +57,23 @@ std::vector<client::NoticeVote> vote(const config::Config& config, client::Batch
          .candidate = {now + (alert->topic == inspect::kFirstCheck ? kForever : quiet), run},
          .since = alert->since});
   }
-  std::vector<client::NoticeVote> votes =
-      client::vote_on_notices(client, requests, config.servers.urls.size(), failing);
+  const auto send = [&] {
+    return client::vote_on_notices(client, requests, config.servers.urls.size(), failing);
+  };
+  std::vector<client::NoticeVote> votes = send();
+  // The same requests can be repeated: a server that has taken the candidate names it again.
+  while (wait.before_voting_again(votes)) votes = send();
   for (std::size_t i = 0; i < votes.size(); ++i) alerts[i]->is_repeat = !votes[i].is_reporter;
   return votes;
 }
 
 /// Stores the alert kFirstCheck, and removes it unless it applies. This write also finds the
 /// servers that can be read but not written; they get an alert, and are added to `failing`.
-void store_first_check(const config::Config& config, client::BatchClient& client,
+void store_first_check(const config::Config& config, client::BatchClient& client, OutageWait& wait,
                        std::vector<inspect::Alert>& alerts, std::set<std::size_t>& failing) {
   const auto first = std::ranges::find(alerts, inspect::kFirstCheck, &inspect::Alert::topic);
   if (first == alerts.end()) return;
-  const client::NoticeVote result = vote(config, client, {&*first}, failing).front();
+  const client::NoticeVote result = vote(config, client, wait, {&*first}, failing).front();
   if (!result.is_stored) {
     first->text = fmt::format(
         "cannot store the state of --remind, so every check prints this: {}; see --check, and "
@@ -108,24 +88,27 @@ void store_first_check(const config::Config& config, client::BatchClient& client
   }
 }
 
-void filter_alerts(const config::Config& config, client::BatchClient& client,
+void filter_alerts(const config::Config& config, client::BatchClient& client, OutageWait& wait,
                    std::vector<inspect::Alert>& alerts, const job::Problems& problems) {
   std::set<std::size_t> failing;
   for (const job::Problem& problem : problems) failing.insert(problem.server_index);
-  store_first_check(config, client, alerts, failing);
+  store_first_check(config, client, wait, alerts, failing);
   std::vector<inspect::Alert*> others;
   for (inspect::Alert& alert : alerts) {
     if (!alert.topic.empty() && alert.topic != inspect::kFirstCheck) others.push_back(&alert);
   }
-  vote(config, client, others, failing);
+  vote(config, client, wait, others, failing);
 }
 
 }  // namespace
 
 int check_and_remind(const config::Config& config, client::BatchClient& client, Log& log) {
-  wait_for_quorum(config, client);
-  return inspect::show_history(config, client, log,
-                               std::bind_front(filter_alerts, std::cref(config), std::ref(client)));
+  OutageWait wait(config, client);
+  return inspect::show_history(
+      config, client, log,
+      {.should_read_again = std::bind_front(&OutageWait::before_reading_again, &wait),
+       .filter =
+           std::bind_front(filter_alerts, std::cref(config), std::ref(client), std::ref(wait))});
 }
 
 }  // namespace redlock::admin

@@ -87,6 +87,7 @@ void resolve_timing(Settings& settings) {
       core::check(advised) == core::TimingError::none)
     settings.lock.auto_timing = advised;
   settings.tree.kill_after_given = settings.kill_after.has_value();
+  settings.inspect.waits_for_all = settings.connect_timeout.has_value();
   settings.lock.min_uptime =
       settings.min_uptime.value_or(settings.servers.urls.size() >= 3 ? timing.ttl : Duration());
   if (timing.node_timeout == Duration()) fail("--node-timeout must be greater than 0");

@@ -84,7 +84,9 @@ std::vector<NoticeVote> vote_on_notices(BatchClient& client, const Requests& req
       if (reply.reporter || !failing.contains(update.server_index))
         replies.push_back(reply.reporter);
       const std::optional<redis::Failure>& failure = reply.error ? reply.error : update.failure;
-      if (failure) votes[i].errors[update.server_index] = update.server + ": " + failure->reason;
+      if (!failure) continue;
+      votes[i].errors[update.server_index] = update.server + ": " + failure->reason;
+      if (is_outage(*failure)) votes[i].has_outage = true;
     }
     const auto failures =
         static_cast<std::size_t>(std::count(replies.begin(), replies.end(), std::nullopt));

@@ -156,6 +156,9 @@ struct InspectConfig {
   std::optional<Duration> overdue;
   /// With `within` or `overdue`: a problem is printed again only after this time. May be infinite.
   std::optional<Duration> remind;
+  /// With `remind`: the check waits for every server, not only for a quorum. Set by an explicit
+  /// --connect-timeout.
+  bool waits_for_all = false;
   /// --metrics-file on the command line, as an absolute path; empty if it was not given.
   std::string metrics_file;
   /// The value of --pause; may be infinite.

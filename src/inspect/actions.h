@@ -17,8 +17,8 @@ int list_locks(const config::Config& config, client::BatchClient& client, Log& l
 
 /// --history: the runs of one job, or the last run of each job that matches the glob. With
 /// --within or --overdue, the status is that of monitoring_check.h. 71 if --metrics-file cannot be
-/// written. `filter` is for --remind.
+/// written. `reminder` is for --remind.
 int show_history(const config::Config& config, client::BatchClient& client, Log& log,
-                 const AlertFilter& filter = {});
+                 const Reminder& reminder = {});
 
 }  // namespace redlock::inspect

@@ -1,4 +1,4 @@
-// A line of output of --overdue or --within, and the filter with which --remind limits them.
+// A line of output of --overdue or --within, and the steps with which --remind limits them.
 #pragma once
 
 #include <cstdint>
@@ -42,5 +42,13 @@ inline Alert server_alert(const redis::Url& url, const std::string& error) {
 /// Takes the servers that have already failed. Sets `is_repeat` of each alert, removes kFirstCheck
 /// unless it applies, and adds an alert for each server that refuses writes.
 using AlertFilter = std::function<void(std::vector<Alert>&, const job::Problems&)>;
+
+/// The steps that --remind adds to a check.
+struct Reminder {
+  /// Takes the servers that have failed, and may wait. If it returns true, the jobs are read again,
+  /// and no result of the previous reading is printed.
+  std::function<bool(const job::Problems&)> should_read_again = {};
+  AlertFilter filter = {};
+};
 
 }  // namespace redlock::inspect

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <functional>
 
 #include "base/duration.h"
 #include "base/printable.h"
@@ -102,6 +103,7 @@ class HistoryOutput {
 
   /// Returns the exit status.
   int finish(job::Problems problems, bool is_complete, const AlertFilter& filter) {
+    for (const std::function<void()>& step : deferred_) step();
     if (config_.output.json && is_listing()) array_.finish();
     print(columns_ ? overview_.text(*columns_, report::use_colours()) : table_.take_text());
     problems.insert(problems.end(), record_problems_.begin(), record_problems_.end());
@@ -121,9 +123,16 @@ class HistoryOutput {
   bool is_listing() const { return config_.lock.name.get().empty(); }
 
  private:
+  /// Calls `step` now or, with --remind, in finish(), because the jobs may yet be read again.
+  void output(std::function<void()> step) {
+    if (!config_.inspect.remind) return step();
+    deferred_.push_back(std::move(step));
+  }
+
   void show(const job::Job& job, bool may_miss_jobs) {
     has_runs_ = has_runs_ || is_listing() || job.last_run() != nullptr || job.schedule;
-    if (!config_.inspect.overdue || !job.is_schedule_unknown) warn_about_record(job, log_);
+    if (job.record_problem && (!config_.inspect.overdue || !job.is_schedule_unknown))
+      output([this, job] { warn_about_record(job, log_); });
     if (check_) check_->add(job);
     if (config_.output.json) return show_json(job, job.history.is_complete && !may_miss_jobs);
     // A check or an export prints no table, because cron would mail it.
@@ -139,9 +148,9 @@ class HistoryOutput {
   void show_json(const job::Job& job, bool is_complete) {
     const Duration tolerance = config_.inspect.overdue.value_or(job::kDefaultTolerance);
     JsonObject object = history_json(job, tolerance, is_complete);
-    if (is_listing()) return array_.add(object.done());
+    if (is_listing()) return output([this, text = object.done()] { array_.add(text); });
     add_missed_times(object, job, tolerance);
-    print_json(object);
+    output([object] { print_json(object); });
   }
 
   /// Returns false, which makes the export incomplete, if the job's record is unreadable. The job
@@ -172,32 +181,41 @@ class HistoryOutput {
   SparseTable table_{{"NAME", "STARTED", "HOST", "TOOK", "OCCURRENCE", "RESULT"}};
   /// The unreadable records of the first job that has made the export incomplete.
   job::Problems record_problems_;
+  std::vector<std::function<void()>> deferred_;
   bool has_runs_ = false;
 };
 
-}  // namespace
-
-int show_history(const config::Config& config, client::BatchClient& client, Log& log,
-                 const AlertFilter& filter) {
-  const std::optional<Duration>& within = config.inspect.within;
-  if (within && *within > store::kHistoryTtl && !within->is_infinite()) {
-    log.warning(
-        "--within exceeds the 90 days for which a history is kept after the last run; a job that "
-        "has not run for longer has no recorded success, and matches no pattern");
-  }
-  HistoryOutput output(config, log);
+/// Passes the job with the given name, or else each job that matches the glob, to `output`.
+job::ListingResult read_jobs(const config::Config& config, client::BatchClient& client, Log& log,
+                             HistoryOutput& output) {
   if (!output.is_listing()) {
     const job::Job job = job::read_job(config, client, kHistoryPlan);
-    const bool is_decided = output.add(job, /*may_miss_jobs=*/false);
-    return output.finish(job.problems, is_decided, filter);
+    return {.problems = job.problems, .is_complete = output.add(job, /*may_miss_jobs=*/false)};
   }
   const auto add = [&output](job::Job& job, bool may_miss_jobs) {
     // Drops the runs of NAME#N if it is a slot, because they are listed under NAME.
     if (job.is_slot) job.history = {.is_complete = job.history.is_complete};
     return output.add(job, may_miss_jobs);
   };
-  const job::ListingResult listing = job::find_jobs(config, client, kHistoryPlan, log, add);
-  return output.finish(listing.problems, listing.is_complete, filter);
+  return job::find_jobs(config, client, kHistoryPlan, log, add);
+}
+
+}  // namespace
+
+int show_history(const config::Config& config, client::BatchClient& client, Log& log,
+                 const Reminder& reminder) {
+  const std::optional<Duration>& within = config.inspect.within;
+  if (within && *within > store::kHistoryTtl && !within->is_infinite()) {
+    log.warning(
+        "--within exceeds the 90 days for which a history is kept after the last run; a job that "
+        "has not run for longer has no recorded success, and matches no pattern");
+  }
+  for (;;) {
+    HistoryOutput output(config, log);
+    const job::ListingResult read = read_jobs(config, client, log, output);
+    if (!reminder.should_read_again || !reminder.should_read_again(read.problems))
+      return output.finish(read.problems, read.is_complete, reminder.filter);
+  }
 }
 
 }  // namespace redlock::inspect
