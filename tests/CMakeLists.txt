@@ -159,8 +159,10 @@ add_test(NAME layers.self_test COMMAND "${PROJECT_SOURCE_DIR}/scripts/check-laye
 set_tests_properties(e2e.escape e2e.limits unit.os_process_storm PROPERTIES RUN_SERIAL TRUE)
 # Start the longest tests first so that the others run in parallel with them.
 get_property(tests DIRECTORY PROPERTY TESTS)
-list(FILTER tests INCLUDE REGEX
-  "\\.(cluster|sentinel|quorum_fault|interop|chaos|stuck|inspect_fault|portable_scripts|quiet|liveness|released.*)$")
+set(longest auto_ttl chaos cluster inspect_fault interop liveness portable_scripts quiet quorum_fault released.*
+  remind_outage sentinel stuck)
+list(JOIN longest | longest)
+list(FILTER tests INCLUDE REGEX "\\.(${longest})$")
 set_tests_properties(${tests} PROPERTIES COST 100)
 # These tests only compute. One on each core uses the time that the others spend waiting. If more ran at once, they
 # would occupy all of ctest's slots at first, and the cores would be idle later.
