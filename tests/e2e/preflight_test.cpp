@@ -146,9 +146,13 @@ TEST_CASE("the monitors report a new job that no host can execute") {
     const std::string within = run({"-q", "--history", "--within", "1h"}, 1);
     CHECK(contains(within, "new: no success recorded"));
     CHECK(contains(within, "plain: no success recorded"));
-    CHECK(run({"-q", "--history", "--overdue", "1h"}, 1).starts_with("new: "));
-    CHECK(contains(run({"--history", "converted", "--overdue", "1h"}, 0), "due "));
-    CHECK(run({"--schedule", daily, "new", "echo", "ran"}, 0) == "ran\n");
+    // The success of "converted" has preceded its failure, and so does not clear it.
+    const std::string overdue = run({"-q", "--history", "--overdue", "1h"}, 1);
+    CHECK(std::ranges::count(overdue, '\n') == 2);
+    for (const std::string name : {"new", "converted"}) {
+      CHECK(contains(overdue, name + ": overdue by "));
+      CHECK(run({"--schedule", daily, name, "echo", "ran"}, 0) == "ran\n");
+    }
     run({"--history", "--overdue", "1h"}, 0);
   }
 }
