@@ -154,7 +154,7 @@ TEST_CASE("a connection that is closed during the TLS handshake has one message"
       CHECK_EXIT(result, exit_with(69));
       const std::string text = result.out + result.err;
       // A reset can also arrive before the connection counts as established.
-      if (port == proxy.port() && contains(text, ": connection reset by peer")) continue;
+      if (port == proxy.port() && contains(text, "connection reset by peer")) continue;
       CHECK_MESSAGE(contains(text, "closed the connection during the TLS handshake"), text);
     }
   }
