@@ -96,7 +96,9 @@ std::optional<Duration> agreed_start_age(const RunEntries& run, Duration by_host
 void add_run(std::vector<Run>& runs, store::HistoryEntry run, const Now& now) {
   const std::int64_t estimated = start_by_our_clock(run, now);
   const std::int64_t ahead = run.origin.since - estimated;
-  const bool is_plausible = ahead <= kMaxAhead && ahead >= -kMaxBehind;
+  // The age of a finished run counts from its release, which an outage can delay by a whole lease.
+  const std::int64_t max_delay = run.took ? core::kMaxAutoTtl.ms() / 1000 : 0;
+  const bool is_plausible = ahead <= kMaxAhead && ahead >= -(kMaxBehind + max_delay);
   const std::int64_t started = is_plausible ? run.origin.since : estimated;
   runs.push_back({std::move(run), started});
 }

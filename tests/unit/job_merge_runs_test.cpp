@@ -123,6 +123,14 @@ TEST_CASE("a holder without an entry is the latest run, even if its clock is beh
   CHECK(history.runs[0].age <= seconds(900));
 }
 
+TEST_CASE("a run whose result was recorded after an outage keeps its start time") {
+  store::HistoryEntry run = run_of("aaaaaaaa", 300, 12);
+  run.age = seconds(8);
+  CHECK(history_of({record({run})}).runs.at(0).started == kToday - 300);
+  run.origin.since = kToday - 3600;
+  CHECK(history_of({record({run})}).runs.at(0).started == kToday - 20);
+}
+
 TEST_CASE("an evicted success needs a quorum, and is unknown if a failed server could decide") {
   const auto with_success = [](std::int64_t ago) {
     JobCopy copy = record({});
