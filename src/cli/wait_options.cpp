@@ -42,7 +42,8 @@ core::WaitLimits scheduled_limits(const Settings& settings, core::WaitLimits lim
   }
   limits.outage = std::min(limits.outage, useful);
   // Even healthy servers may need the default timeout to tell whether the occurrence is done.
-  limits.answer = std::min(limits.answer, std::max(useful, core::WaitLimits().answer));
+  const WaitLimit least(core::kDefaultConnectTimeout, Source::none);
+  limits.answer = std::min(limits.answer, std::max(useful, least));
   return limits;
 }
 

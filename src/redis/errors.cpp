@@ -172,9 +172,10 @@ bool has_any_phrase(std::string_view error, std::initializer_list<std::string_vi
 /// Whether an error from AUTH is known to reject the credentials, or their form.
 bool rejects_credentials(std::string_view error) {
   return is_command_unavailable(error) ||
-         has_any_phrase(error, {"invalid password", "invalid user", "invalid credentials",
-                                "wrong password", "no password", "without any password",
-                                "no username", "wrong number of arguments", "syntax error"});
+         has_any_phrase(
+             error, {"invalid password", "invalid user", "invalid credentials", "wrong password",
+                     "authentication failed", "auth failed", "no password", "without any password",
+                     "no username", "wrong number of arguments", "syntax error"});
 }
 
 /// The failure for NOAUTH or a server-wide error; nullopt for an error specific to the command.

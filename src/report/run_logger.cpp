@@ -266,6 +266,14 @@ std::string RunLogger::timeout_prefix(TimePoint now) const {
   return fmt::format("gave up after {}{}: ", format_duration(waited), reason);
 }
 
+/// timeout_prefix() for a refusal that was retried because it might have been temporary; else "".
+std::string RunLogger::retry_prefix(TimePoint now) const {
+  for (std::size_t i = 0; i < servers_.size(); ++i) {
+    if (run_.lease().report(ServerIndex(i)).code_if_lasting) return timeout_prefix(now);
+  }
+  return {};
+}
+
 void RunLogger::log_outage(TimePoint now) {
   // Every run retries for this long without a message.
   constexpr Duration kBriefOutage = Duration::seconds(1);
@@ -367,12 +375,12 @@ void RunLogger::log_gave_up(const core::GaveUp& gave_up, TimePoint now) {
       break;
     case core::Refusal::denied:
       log_.error(fmt::format(
-          "access refused: {}; check user, password, certificates and ACL, or see --check",
-          reasons_.of_servers(false, now)));
+          "{}access refused: {}; check user, password, certificates and ACL, or see --check",
+          retry_prefix(now), reasons_.of_servers(false, now)));
       break;
     case core::Refusal::misconfigured:
-      log_.error(
-          fmt::format("server cannot be used for locking: {}", reasons_.of_servers(false, now)));
+      log_.error(fmt::format("{}server cannot be used for locking: {}", retry_prefix(now),
+                             reasons_.of_servers(false, now)));
       break;
     case core::Refusal::not_joined:
       log_.info(

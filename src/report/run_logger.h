@@ -65,6 +65,7 @@ class RunLogger {
   /// The limit that ends the wait if the lock stays held, or else if the servers stay unavailable.
   core::WaitLimit current_limit(bool is_held) const;
   std::string timeout_prefix(TimePoint now) const;
+  std::string retry_prefix(TimePoint now) const;
   void log_outage(TimePoint now);
   void warn_about_long_wait();
   void log_ignored_options();

@@ -80,6 +80,7 @@ TEST_CASE("an unknown error that lasts keeps its exit status") {
                                      .run();
     CHECK_EXIT(result, exit_with(status));
     CHECK(contains(result.err, kUnknownError));
+    CHECK(contains(result.err, "gave up after "));
     CHECK(result.elapsed >= milliseconds(900));
   }
 }

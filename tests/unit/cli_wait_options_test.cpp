@@ -105,6 +105,12 @@ TEST_CASE("the wait for the servers ends at --max-delay and before the next occu
   }
 }
 
+TEST_CASE("a late run does not attribute its limit to a longer --connect-timeout") {
+  const CommandLine line{.delay = secs(120), .connect_timeout = secs(60), .max_delay = secs(60)};
+  CHECK(line.limits().for_servers().span() == secs(15));
+  CHECK(line.limits().for_servers().source() == Source::none);
+}
+
 TEST_CASE("other runs wait for their servers only with an explicit --connect-timeout") {
   for (CommandLine line : {CommandLine{.has_default_server = true},
                            {.on_error = OnError::skip},

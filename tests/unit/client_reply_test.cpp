@@ -403,7 +403,7 @@ TEST_CASE("an error in setting up a connection is permanent only if it is a know
   };
   for (const char* text :
        {"WRONGPASS invalid username-password pair or user is disabled.", "ERR invalid password",
-        "ERR Invalid password", "ERR invalid username-password pair",
+        "ERR Invalid password", "ERR Authentication failed", "ERR invalid username-password pair",
         "ERR Client sent AUTH, but no password is set",
         "ERR Client sent AUTH, but no username-password pair is set",
         "ERR AUTH <password> called without any password configured for the default user.",
