@@ -349,13 +349,14 @@ void LeaseClient::on_alarm() {
 // --- discovery and connection setup --------------------------------------------------------------
 
 void LeaseClient::discover() {
-  if (deadline_.is_never()) deadline_ = os::EventLoop::now() + timeouts_.connect;
+  const TimePoint now = os::EventLoop::now();
+  if (deadline_.is_never()) deadline_ = now + timeouts_.connect;
   follows_ask_ = false;
   state_ = State::discovering;
   if (url_.kind == Url::Kind::sentinel)
     return sentinels_.start(timeouts_.connect, required_sentinels());
   candidates_ = router_.in_order();
-  open_next();
+  open_next(now);
 }
 
 bool LeaseClient::wants_new_lock() const {
@@ -404,14 +405,15 @@ void LeaseClient::on_found(const Sentinels::Found& found) {
   if (state_ == State::verifying && found.masters.front() == session_->endpoint()) {
     return become_ready();
   }
+  const TimePoint now = os::EventLoop::now();
   // Restart the connect timeout, so that slow Sentinels are not reported as a slow master.
-  if (failure_.reason.empty()) deadline_ = os::EventLoop::now() + timeouts_.connect;
+  if (failure_.reason.empty()) deadline_ = now + timeouts_.connect;
   session_.reset();
   candidates_.assign(found.masters.begin(), found.masters.end());
-  open_next();
+  open_next(now);
 }
 
-void LeaseClient::open_next() {
+void LeaseClient::open_next(TimePoint now) {
   redis::SessionOptions options = redis::session_options(url_);
   options.refreshes_password = std::exchange(password_used_, true);
   options.master = url_.kind == Url::Kind::sentinel;
@@ -419,14 +421,14 @@ void LeaseClient::open_next() {
   options.checks_wait = lease_.wait_replicas > 0;
   const redis::Endpoint to = candidates_.front();
   candidates_.pop_front();
-  opened_at_ = os::EventLoop::now();
+  opened_at_ = now;
   session_ = std::make_unique<redis::Session>(
       io_, to, options, [this](const redis::Session::Events& events) { on_events(events); });
   state_ = State::connecting;
   // The remaining candidates get equal shares of the remaining time.
   const auto shares = static_cast<std::int64_t>(candidates_.size()) + 1;
   // Allow cached addresses as a fallback for DNS, except for a new lock, which needs current ones.
-  session_->start(opened_at_ + (deadline_ - opened_at_) / shares, !wants_new_lock());
+  session_->start(now, (deadline_ - now) / shares, !wants_new_lock());
 }
 
 /// Starts to send requests. If connecting to a Sentinel's master was slow, first asks the Sentinels
@@ -459,7 +461,7 @@ void LeaseClient::on_connect_failed(Failure failure) {
   if (now >= deadline_ || (candidates_.empty() && !repeats)) return fail_all(failure_);
   session_.reset();
   sentinels_.stop();
-  if (!candidates_.empty()) return open_next();
+  if (!candidates_.empty()) return open_next(now);
   state_ = State::backoff;
   alarm_.set(std::min(now + kRetryDelay, deadline_));
 }
@@ -666,8 +668,9 @@ void LeaseClient::follow_redirect() {
   }
   if (redirected_.empty() && waiting_.empty()) return;
   if (candidates_.empty()) return discover();
-  deadline_ = os::EventLoop::now() + timeouts_.connect;
-  open_next();
+  const TimePoint now = os::EventLoop::now();
+  deadline_ = now + timeouts_.connect;
+  open_next(now);
 }
 
 }  // namespace redlock::client

@@ -114,7 +114,7 @@ class LeaseClient {
 
   // Discovery and connection setup.
   void discover();
-  void open_next();
+  void open_next(TimePoint now);
   redis::Sentinels::Need required_sentinels() const;
   void confirm_master(const redis::Sentinels::Found& found);
   void on_found(const redis::Sentinels::Found& found);

@@ -20,7 +20,7 @@ Query::Query(const IoContext& io, const Endpoint& node, SessionOptions options, 
 void Query::start(Duration timeout, bool allows_stale) {
   timeout_ = timeout;
   step_started_ = os::EventLoop::now();
-  session_->start(step_started_ + timeout, allows_stale);
+  session_->start(step_started_, timeout, allows_stale);
 }
 
 void Query::limit_to(Duration timeout) {

@@ -39,10 +39,10 @@ Session::Session(const IoContext& io, Endpoint endpoint, SessionOptions options,
       listener_(std::move(listener)),
       alarm_(io.loop, [this] { on_alarm(); }) {}
 
-void Session::start(TimePoint deadline, bool allows_stale) {
-  started_at_ = os::EventLoop::now();
-  timeout_ = deadline - started_at_;
-  deadline_ = deadline;
+void Session::start(TimePoint since, Duration timeout, bool allows_stale) {
+  started_at_ = since;
+  timeout_ = timeout;
+  deadline_ = since + timeout;
   addresses_ = known_addresses(endpoint_);
   if (!addresses_.empty()) return connect_next();
   auto& shared = io_.lookups.addresses(endpoint_);

@@ -76,9 +76,10 @@ class Session {
 
   Session(const IoContext& io, Endpoint endpoint, SessionOptions options, Listener listener);
 
-  /// Fails unless the session is ready by `deadline`; fetching a password has its own timeout. With
-  /// `allows_stale`, cached addresses are used if DNS fails or takes more than half of the time.
-  void start(TimePoint deadline, bool allows_stale = false);
+  /// Fails unless the session is ready within `timeout` after `since`; fetching a password has its
+  /// own timeout. The error states `timeout`, however late this is called. With `allows_stale`,
+  /// cached addresses are used if DNS fails or takes more than half of the time.
+  void start(TimePoint since, Duration timeout, bool allows_stale = false);
   /// Shortens the deadline of start() to `deadline`, unless it is earlier already.
   void limit_to(TimePoint deadline);
   /// Whether there are credentials that authenticate() has yet to send (SessionOptions::on_demand).

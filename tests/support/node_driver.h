@@ -134,9 +134,8 @@ class NodeDriver {
                   notification.turns > 0 ? "stand by " + std::to_string(notification.turns) : "go");
             },
         .warning = [](const std::string&) {}};
-    node_ = std::make_unique<client::LeaseClient>(
-        parsed.value(), options.sentinel, options.limits,
-        redis::IoContext{.loop = loop_, .lookups = lookup_cache_}, identity_, sinks);
+    node_ = std::make_unique<client::LeaseClient>(parsed.value(), options.sentinel, options.limits,
+                                                  io(), identity_, sinks);
   }
   NodeDriver(const NodeDriver&) = delete;
   NodeDriver& operator=(const NodeDriver&) = delete;
@@ -169,6 +168,8 @@ class NodeDriver {
     return send(
         {.kind = core::RequestKind::release, .attempt = core::Attempt(attempt), .hand_over = true});
   }
+
+  redis::IoContext io() { return {.loop = loop_, .lookups = lookup_cache_}; }
 
   bool completed(core::RequestId id) const { return outcomes_.contains(id); }
   /// Runs the loop until the request completes.

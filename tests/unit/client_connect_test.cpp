@@ -5,6 +5,7 @@
 #include <sys/socket.h>
 
 #include <cstring>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -128,6 +129,18 @@ TEST_CASE("the error of the first address is reported") {
                                  std::vector{address_of("127.0.0.1", hanging.port()),
                                              address_of("127.0.0.1", refusing.number())});
   CHECK(driver.outcome(driver.acquire()).reason == "no connection within 200ms");
+}
+
+TEST_CASE("the error states the whole timeout, even if the session starts late") {
+  const FullListener hanging;
+  NodeDriver driver(hanging.url());
+  std::optional<redis::Failure> failure;
+  redis::Session session(
+      driver.io(), {.host = "127.0.0.1", .port = hanging.port()}, {},
+      [&failure](const redis::Session::Events& events) { failure = events.end; });
+  session.start(NodeDriver::now() - kShort / 4, kShort);
+  REQUIRE(driver.poll_until([&failure] { return failure.has_value(); }));
+  CHECK(failure.value_or(redis::Failure()).reason == "no connection within 200ms");
 }
 
 TEST_CASE("the connect timeout covers resolving, connecting and the setup commands") {
