@@ -1,7 +1,8 @@
-# One executable per tier (unit, sim, e2e, model). Each TIER/NAME_test.cpp is the ctest test TIER.NAME, labelled TIER.
+# One executable per tier (unit, sim, e2e, model). Each TIER/[DIRECTORY/]NAME_test.cpp is the ctest test
+# TIER.[DIRECTORY.]NAME, labelled TIER.
 #   sim/*.cpp     other than tests: the simulator
 #   model/*.cpp   other than tests: the model checker
-#   e2e/*.cpp     other than tests: the helper programs probe and flaky
+#   e2e/*         outside the subjects: the helper program probe, and fixtures that several subjects use
 #   chaos         fault injection, contenders and invariant checks
 #   clients       other lock clients and a reference cron matcher, run by tests and scripts/bench
 #   preload       LD_PRELOAD replacements for C library functions
@@ -48,19 +49,24 @@ target_compile_definitions(rr_test_support
 
 # rr_add_tests(TIER LIBRARIES...)
 function(rr_add_tests tier)
-  file(GLOB tests CONFIGURE_DEPENDS ${tier}/*_test.cpp)
+  file(GLOB_RECURSE tests CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} ${tier}/*_test.cpp)
   if(NOT tests)
     return()
   endif()
   add_executable(${tier} ${tests})
   target_link_libraries(${tier} PRIVATE ${ARGN} rr_doctest)
   target_precompile_headers(${tier} REUSE_FROM rr_doctest)
+  # Each directory is compiled as one source, so that a change recompiles only its own.
+  set_target_properties(${tier} PROPERTIES UNITY_BUILD_MODE GROUP)
   foreach(source IN LISTS tests)
-    cmake_path(GET source STEM stem)
-    string(REGEX REPLACE "_test$" "" name ${stem})
-    add_test(NAME ${tier}.${name} COMMAND ${tier} --source-file=*/${tier}/${stem}.cpp)
+    cmake_path(GET source PARENT_PATH directory)
+    cmake_path(GET directory FILENAME group)
+    set_source_files_properties(${source} PROPERTIES UNITY_GROUP ${group})
+    string(REPLACE _test.cpp "" name ${source})
+    string(REPLACE / . name ${name})
+    add_test(NAME ${name} COMMAND ${tier} --source-file=*/${source})
     # doctest succeeds when a filter matches nothing.
-    set_tests_properties(${tier}.${name} PROPERTIES
+    set_tests_properties(${name} PROPERTIES
       LABELS ${tier} TIMEOUT 900 SKIP_RETURN_CODE 77 FAIL_REGULAR_EXPRESSION "test cases: +0 ")
   endforeach()
 endfunction()
@@ -95,7 +101,7 @@ target_link_libraries(rr_model PUBLIC rr_core)
 target_compile_options(rr_model PRIVATE -O2)
 rr_add_tests(model)
 rr_link_first(model rr_model rr_core)
-# The chaos run, started by tests/e2e/chaos_test.cpp.
+# The chaos run, started by tests/e2e/locking/random_faults_test.cpp.
 file(GLOB chaos CONFIGURE_DEPENDS chaos/*.cpp chaos/*.h)
 add_library(rr_chaos STATIC ${chaos})
 target_link_libraries(rr_chaos PUBLIC rr_test_support)
@@ -115,7 +121,7 @@ add_dependencies(e2e slow_exec next_minute clock_ahead host_name guard_without_m
 
 add_executable(probe e2e/probe.cpp)
 target_link_libraries(probe PRIVATE rr_test_job)
-add_executable(flaky e2e/flaky.cpp)
+add_executable(flaky e2e/harness/flaky.cpp)
 target_link_libraries(flaky PRIVATE rr_test_support)
 target_precompile_headers(flaky REUSE_FROM rr_doctest)
 add_dependencies(e2e probe flaky redlock-run)
@@ -140,8 +146,9 @@ foreach(server redis-7 redis-8 valkey-8)
   if(NOT EXISTS "${program}" OR server STREQUAL installed)
     continue()
   endif()
-  foreach(name redis_node redis_queue redis_errors redis_model quorum tls sentinel cluster release once_servers pause)
-    add_test(NAME ${server}.${name} COMMAND e2e --source-file=*/e2e/${name}_test.cpp)
+  foreach(name lua_lock_scripts lua_wait_queue client_errors lua_vs_simulator quorum tls sentinel cluster lock_release
+      occurrences_on_each_deployment pause)
+    add_test(NAME ${server}.${name} COMMAND e2e --source-file=*/e2e/*/${name}_test.cpp)
     set_tests_properties(${server}.${name} PROPERTIES LABELS servers TIMEOUT 900
       ENVIRONMENT "RR_REDIS_SERVER=${program}" FAIL_REGULAR_EXPRESSION "test cases: +0 ")
   endforeach()
@@ -154,13 +161,14 @@ add_custom_target(tests DEPENDS unit sim model e2e)
 
 add_test(NAME layers COMMAND "${PROJECT_SOURCE_DIR}/scripts/check-layers")
 add_test(NAME layers.self_test COMMAND "${PROJECT_SOURCE_DIR}/scripts/check-layers" --self-test)
-# These tests saturate the machine. e2e.limits also takes the machine lock, and would otherwise block all other slots
-# until the longest running test has ended.
-set_tests_properties(e2e.escape e2e.limits unit.os_process_storm PROPERTIES RUN_SERIAL TRUE)
+# These tests saturate the machine. e2e.processes.rlimits also takes the machine lock, and would otherwise block all
+# other slots until the longest running test has ended.
+set_tests_properties(e2e.processes.fork_storm e2e.processes.rlimits unit.os.process_tree_fork_storm
+  PROPERTIES RUN_SERIAL TRUE)
 # Start the longest tests first so that the others run in parallel with them.
 get_property(tests DIRECTORY PROPERTY TESTS)
-set(longest auto_ttl chaos cluster inspect_fault interop liveness portable_scripts quiet quorum_fault released.*
-  remind_outage sentinel stuck)
+set(longest auto_ttl random_faults cluster failed_requests other_lock_clients liveness slow_servers lua_portability
+  quiet_cron_mail quorum_during_job released.* remind remind_outage sentinel unkillable_processes)
 list(JOIN longest | longest)
 list(FILTER tests INCLUDE REGEX "\\.(${longest})$")
 set_tests_properties(${tests} PROPERTIES COST 100)
@@ -169,7 +177,7 @@ set_tests_properties(${tests} PROPERTIES COST 100)
 cmake_host_system_information(RESULT cores QUERY NUMBER_OF_LOGICAL_CORES)
 set(core 0)
 foreach(test model.lease model.fault sim.random model.occurrence sim.liveness model.mutant model.fencing
-    unit.job_merge_property unit.job_year)
+    unit.job.merge_property unit.job.simulated_year)
   math(EXPR core "(${core} + 1) % ${cores}")
   set_tests_properties(${test} PROPERTIES COST 200 RESOURCE_LOCK core${core})
 endforeach()

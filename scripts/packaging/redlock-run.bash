@@ -3,7 +3,7 @@
 # shellcheck shell=bash
 
 # The value type of each option: FILE, DIR, SIGNAL, URL, a list of choices, ANY, or empty for a flag.
-# tests/e2e/completion_test.cpp compares this table with --help.
+# tests/e2e/cli/shell_completion_test.cpp compares this table with --help.
 declare -gA _redlock_run_options=(
   [-h]='' [--help]='' [-V]='' [--version]=''
   [-r]=URL [--redis]=URL [--config]=FILE

@@ -1,5 +1,5 @@
 // A simulated Redis server: the scripts in src/store/lua, key expiry on its own clock, crashes and
-// restarts. e2e/redis_model_test.cpp compares it with the real scripts.
+// restarts. e2e/servers/lua_vs_simulator_test.cpp compares it with the real scripts.
 #pragma once
 
 #include <array>

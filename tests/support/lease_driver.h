@@ -23,7 +23,7 @@ inline core::WaitLimit waiting(Duration span) {
 }
 
 /// TTL 3 s: renewals every second, drift 32 ms, node timeout and margin 150 ms, kill_after 750 ms.
-/// Wait queues are disabled; core_queue_test.cpp covers them.
+/// Wait queues are disabled; unit/core/lease_wait_queue_test.cpp covers them.
 inline core::LeaseConfig lease_config(std::size_t servers = 1, Duration wait = Duration()) {
   return {.servers = servers,
           .timing = core::Timing::for_ttl(Duration::seconds(3)),

@@ -14,7 +14,6 @@
 
 #include <algorithm>
 #include <cstdlib>
-#include <filesystem>
 #include <fstream>
 #include <iostream>
 #include <optional>
@@ -75,8 +74,7 @@ struct FailureClassifier : Listener {
       has_final_failure = true;
       return;
     }
-    const std::filesystem::path file = test_->m_file.c_str();
-    starved_failures.push_back({test_->m_name, file.filename(), waited});
+    starved_failures.push_back({test_->m_name, test_->m_file.c_str(), waited});
   }
 
  private:

@@ -3,7 +3,6 @@
 #include <doctest/doctest.h>
 
 #include <cstdlib>
-#include <filesystem>
 #include <fstream>
 #include <iostream>
 #include <vector>
@@ -23,8 +22,7 @@ int skipped = 0;
 struct RunningTestTracker : Listener {
   explicit RunningTestTracker(const doctest::ContextOptions&) {}
   void test_case_start(const doctest::TestCaseData& test) override {
-    const std::filesystem::path file = test.m_file.c_str();
-    running_test = {file.parent_path().filename() / file.filename(), test.m_name};
+    running_test = {test.m_file.c_str(), test.m_name};
     ++entered;
   }
   void test_case_reenter(const doctest::TestCaseData&) override { ++entered; }

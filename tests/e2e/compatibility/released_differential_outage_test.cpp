@@ -7,9 +7,9 @@
 #include <string>
 #include <vector>
 
-#include "e2e/differential/outage_execution.h"
-#include "e2e/differential/outage_generator.h"
-#include "e2e/differential/verdict.h"
+#include "e2e/compatibility/differential/outage_execution.h"
+#include "e2e/compatibility/differential/outage_generator.h"
+#include "e2e/compatibility/differential/verdict.h"
 #include "support/test_size.h"
 
 TEST_SUITE_BEGIN("released_differential_outage");

@@ -25,7 +25,7 @@ inline Requirement has_released() {
   return {exists(program_of(Version::format1)) && exists(program_of(Version::format2)) &&
               exists(program_of(Version::format3)) && exists(program_of(Version::format4)) &&
               exists(program_of(Version::format4_extended)),
-          "the released versions (scripts/test -R e2e.released builds them in a full clone)"};
+          "the released versions (scripts/test -R e2e.compatibility builds them in a full clone)"};
 }
 
 }  // namespace redlock::test

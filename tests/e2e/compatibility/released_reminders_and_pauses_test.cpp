@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "e2e/released_programs.h"
+#include "e2e/compatibility/released_programs.h"
 #include "e2e/virtual_time.h"
 
 TEST_SUITE_BEGIN("released_remind");

@@ -8,8 +8,8 @@
 #include <utility>
 #include <vector>
 
+#include "e2e/compatibility/released_programs.h"
 #include "e2e/once_job.h"
-#include "e2e/released_programs.h"
 #include "e2e/virtual_time.h"
 #include "support/gateway.h"
 #include "support/job_log.h"

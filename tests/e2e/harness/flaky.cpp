@@ -1,5 +1,5 @@
-// Test cases that fail or are skipped on purpose, to test the runner. harness_test.cpp selects them
-// by name and reads the file RR_FLAKY_LOG to see which ones ran.
+// Test cases that fail or are skipped on purpose, to test the runner. runner_and_fixtures_test.cpp
+// selects them by name and reads the file RR_FLAKY_LOG to see which ones ran.
 #include <doctest/doctest.h>
 #include <signal.h>
 #include <sys/wait.h>

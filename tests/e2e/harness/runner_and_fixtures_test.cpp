@@ -182,7 +182,8 @@ TEST_CASE("a skipped test is named with the reason, and fails if RR_NO_SKIP is s
   CHECK(retry_outcome("is skipped") == exit_with(77) + ": ");
   CHECK(retry_outcome("is skipped,passes") == exit_with(0) + ": passes\n");
   Launch skipped({RR_FLAKY, "--test-case=is skipped"});
-  CHECK(contains(skipped.run().out, "requires a missing tool: e2e/flaky.cpp: is skipped\n"));
+  CHECK(contains(skipped.run().out,
+                 "requires a missing tool: tests/e2e/harness/flaky.cpp: is skipped\n"));
   CHECK_EXIT(skipped.env("RR_NO_SKIP", "1").run(), exit_with(1));
 }
 

@@ -49,7 +49,10 @@ MarkdownSection section_of(const std::string& page, const std::string& heading) 
 /// and checks that a text is absent are left out.
 std::string expected_texts() {
   std::string texts;
-  for (const auto& file : std::filesystem::directory_iterator(RR_SOURCE_DIR "/tests/e2e")) {
+  for (const auto& file :
+       std::filesystem::recursive_directory_iterator(RR_SOURCE_DIR "/tests/e2e")) {
+    // The differential test lists messages that it tolerates, but does not provoke them.
+    if (file.is_directory() || file.path().parent_path().filename() == "differential") continue;
     for (const std::string& line : lines_of(read_file(file.path()))) {
       const auto has = [&line](const char* word) { return contains(line, word); };
       if (has("TEST_CASE") || has("SUBCASE") || has("!contains") || has("_FALSE")) continue;

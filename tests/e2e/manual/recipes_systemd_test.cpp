@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "e2e/recipes_prefork.h"
+#include "e2e/manual/recipes_prefork.h"
 #include "e2e/recipes_zone.h"
 #include "support/document.h"
 #include "support/lock_run.h"

@@ -259,7 +259,7 @@ std::int64_t announced_wait(Run& run) {
   return limit.value_or(Duration()).ms() / 1000;
 }
 
-// The test does not wait for the limit; unit.cli_wait_options checks that a run gives up there.
+// The test does not wait for the limit; unit.cli.wait_options checks that a run gives up there.
 TEST_CASE("each example of an unavailable server announces the listed limit") {
   const std::string premise =
       "the run starts at 02:32, the server refuses connections, and `S` stands for "

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "e2e/tracked_job.h"
+#include "e2e/processes/tracked_job.h"
 #include "support/escaping_processes.h"
 
 TEST_SUITE_BEGIN("process state");

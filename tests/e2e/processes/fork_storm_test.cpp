@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "e2e/tracked_job.h"
+#include "e2e/processes/tracked_job.h"
 #include "support/escaping_processes.h"
 #include "support/requirements.h"
 #include "support/test_size.h"

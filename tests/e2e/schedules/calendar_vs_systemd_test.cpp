@@ -18,7 +18,7 @@
 #include "support/requirements.h"
 #include "support/seed.h"
 #include "support/text.h"
-#include "unit/civil_time.h"
+#include "unit/schedule/civil_time.h"
 
 namespace redlock::test::systemd_calendar {
 namespace {

@@ -1,7 +1,7 @@
 // Differential test: random runs, pauses and marks go to the Lua scripts on a real server and to
 // the model that the tests of the due time use (unit/stored_job.h). What a monitor reads from them
 // must be equal after every step.
-#include "unit/stored_job.h"
+#include "unit/job/stored_job.h"
 
 #include <doctest/doctest.h>
 #include <fmt/format.h>

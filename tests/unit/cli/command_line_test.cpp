@@ -7,7 +7,7 @@
 
 #include "base/text.h"
 #include "cli/command_line.h"
-#include "unit/words.h"
+#include "unit/cli/words.h"
 
 TEST_SUITE_BEGIN("cli.command_line");
 

@@ -10,7 +10,7 @@
 #include "cli/presets.h"
 #include "support/temp_dir.h"
 #include "support/text.h"
-#include "unit/option_driver.h"
+#include "unit/cli/option_driver.h"
 
 TEST_SUITE_BEGIN("cli.config_file");
 

@@ -10,7 +10,7 @@
 #include "cli/option_table.h"
 #include "support/seed.h"
 #include "support/temp_dir.h"
-#include "unit/option_driver.h"
+#include "unit/cli/option_driver.h"
 
 TEST_SUITE_BEGIN("cli.config_secrets");
 

@@ -9,7 +9,7 @@
 #include <variant>
 
 #include "cli/options.h"
-#include "unit/words.h"
+#include "unit/cli/words.h"
 
 namespace redlock::cli {
 

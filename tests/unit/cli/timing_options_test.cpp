@@ -6,7 +6,7 @@
 #include "cli/options.h"
 #include "support/temp_dir.h"
 #include "support/text.h"
-#include "unit/option_driver.h"
+#include "unit/cli/option_driver.h"
 
 TEST_SUITE_BEGIN("cli_timing_options");
 

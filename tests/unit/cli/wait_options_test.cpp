@@ -11,7 +11,7 @@
 #include "base/duration.h"
 #include "cli/settings.h"
 #include "support/lease_driver.h"
-#include "unit/option_driver.h"
+#include "unit/cli/option_driver.h"
 
 TEST_SUITE_BEGIN("cli_wait_options");
 

@@ -11,7 +11,7 @@
 
 #include "support/full_listener.h"
 #include "support/redis_server.h"
-#include "unit/granting_server.h"
+#include "unit/client/granting_server.h"
 
 TEST_SUITE_BEGIN("client.connect");
 

@@ -1,12 +1,12 @@
 // LeaseClient against scripted servers: setup commands, requests and connection errors. See
-// tests/e2e/redis_node_test.cpp for a real server.
+// tests/e2e/servers/lua_lock_scripts_test.cpp for a real server.
 #include <doctest/doctest.h>
 
 #include <string>
 #include <vector>
 
 #include "support/full_listener.h"
-#include "unit/granting_server.h"
+#include "unit/client/granting_server.h"
 
 TEST_SUITE_BEGIN("client.lease");
 

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "guard/environment.h"
-#include "unit/words.h"
+#include "unit/cli/words.h"
 
 TEST_SUITE_BEGIN("guard.environment");
 

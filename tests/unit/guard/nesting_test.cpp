@@ -7,7 +7,7 @@
 #include <string>
 
 #include "guard/environment.h"
-#include "unit/option_driver.h"
+#include "unit/cli/option_driver.h"
 
 TEST_SUITE_BEGIN("guard.nesting");
 

@@ -1,4 +1,4 @@
-// The oracle of job_year_test.cpp: "Due time" in redlock-run(1), applied to what has really
+// The oracle of simulated_year_test.cpp: "Due time" in redlock-run(1), applied to what has really
 // happened. It reads nothing that a server stores, and uses none of the program's code. Times are
 // in seconds since the epoch.
 #pragma once
@@ -9,7 +9,7 @@
 #include <optional>
 #include <vector>
 
-#include "unit/cron_times.h"
+#include "unit/job/cron_times.h"
 
 namespace redlock::test {
 

@@ -1,4 +1,4 @@
-// The due time of a job, rule by rule. job_year_test.cpp tests the rules together.
+// The due time of a job, rule by rule. simulated_year_test.cpp tests the rules together.
 #include <doctest/doctest.h>
 #include <fmt/format.h>
 
@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "job/job_state.h"
-#include "unit/nightly_job.h"
+#include "unit/job/nightly_job.h"
 
 TEST_SUITE_BEGIN("job.due_time");
 

@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "inspect/job_text.h"
-#include "unit/job_copies.h"
+#include "unit/job/job_copies.h"
 
 TEST_SUITE_BEGIN("job.merge_occurrence");
 

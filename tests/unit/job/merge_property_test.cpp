@@ -11,7 +11,7 @@
 
 #include "support/seed.h"
 #include "support/test_size.h"
-#include "unit/job_copies.h"
+#include "unit/job/job_copies.h"
 
 TEST_SUITE_BEGIN("job.merge_property");
 

@@ -3,7 +3,7 @@
 #include <string>
 #include <vector>
 
-#include "unit/job_copies.h"
+#include "unit/job/job_copies.h"
 
 TEST_SUITE_BEGIN("job.merge_runs");
 

@@ -2,7 +2,7 @@
 
 #include <string>
 
-#include "unit/job_copies.h"
+#include "unit/job/job_copies.h"
 
 TEST_SUITE_BEGIN("job.merge");
 

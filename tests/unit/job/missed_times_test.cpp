@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "job/missed_times.h"
-#include "unit/nightly_job.h"
+#include "unit/job/nightly_job.h"
 
 TEST_SUITE_BEGIN("job.missed_times");
 

@@ -11,8 +11,8 @@
 #include "schedule/canonical_text.h"
 #include "schedule/cron.h"
 #include "schedule/occurrence.h"
-#include "unit/stored_job.h"
-#include "unit/stored_pause.h"
+#include "unit/job/stored_job.h"
+#include "unit/job/stored_pause.h"
 
 namespace redlock::job::nightly {
 

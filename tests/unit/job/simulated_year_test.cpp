@@ -35,11 +35,11 @@
 #include "schedule/occurrence.h"
 #include "support/seed.h"
 #include "support/test_size.h"
-#include "unit/civil_time.h"
-#include "unit/cron_times.h"
-#include "unit/due_rules.h"
-#include "unit/stored_job.h"
-#include "unit/stored_pause.h"
+#include "unit/job/cron_times.h"
+#include "unit/job/due_rules.h"
+#include "unit/job/stored_job.h"
+#include "unit/job/stored_pause.h"
+#include "unit/schedule/civil_time.h"
 
 TEST_SUITE_BEGIN("job.year");
 

@@ -1,6 +1,7 @@
 // A model of what one server stores about a job without slots, for the tests of the due time.
-// e2e/stored_job_test.cpp compares it with the Lua scripts. It has no archives, so an occurrence
-// must not be started again after it has left the record. Times are in seconds since the epoch.
+// e2e/servers/lua_vs_job_model_test.cpp compares it with the Lua scripts. It has no archives, so an
+// occurrence must not be started again after it has left the record. Times are in seconds since the
+// epoch.
 #pragma once
 
 #include <fmt/format.h>
@@ -14,7 +15,7 @@
 #include <string>
 #include <vector>
 
-#include "unit/job_copies.h"
+#include "unit/job/job_copies.h"
 
 namespace redlock::test {
 

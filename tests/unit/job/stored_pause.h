@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "admin/pause.h"
-#include "unit/stored_job.h"
+#include "unit/job/stored_job.h"
 
 namespace redlock::test {
 

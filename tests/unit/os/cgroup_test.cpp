@@ -1,4 +1,4 @@
-// Tests on ordinary directories. tests/e2e/cgroup_test.cpp uses real cgroups.
+// Tests on ordinary directories. tests/e2e/processes/cgroup_test.cpp uses real cgroups.
 #include <doctest/doctest.h>
 #include <fcntl.h>
 #include <sys/stat.h>

@@ -10,7 +10,7 @@
 #include "os/process_tree.h"
 #include "support/forked.h"
 #include "support/wait.h"
-#include "unit/tree_helpers.h"
+#include "unit/os/tree_helpers.h"
 
 TEST_SUITE_BEGIN("os.foreign_children");
 

@@ -5,7 +5,7 @@
 #include "os/clock.h"
 #include "support/forked.h"
 #include "support/process.h"
-#include "unit/tree_helpers.h"
+#include "unit/os/tree_helpers.h"
 
 TEST_SUITE_BEGIN("os.process_tree");
 

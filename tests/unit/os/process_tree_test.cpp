@@ -13,7 +13,7 @@
 #include "support/process.h"
 #include "support/requirements.h"
 #include "support/temp_dir.h"
-#include "unit/tree_helpers.h"
+#include "unit/os/tree_helpers.h"
 
 TEST_SUITE_BEGIN("os.process_tree");
 

@@ -19,7 +19,7 @@
 #include "support/forked.h"
 #include "support/temp_dir.h"
 #include "support/wait.h"
-#include "unit/tree_helpers.h"
+#include "unit/os/tree_helpers.h"
 
 TEST_SUITE_BEGIN("os.procfs");
 

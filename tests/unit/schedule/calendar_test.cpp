@@ -1,4 +1,5 @@
-// systemd calendar expressions. e2e.systemd_calendar compares their times with systemd's.
+// systemd calendar expressions. e2e.schedules.calendar_vs_systemd compares their times with
+// systemd's.
 #include <doctest/doctest.h>
 
 #include <string>
@@ -9,7 +10,7 @@
 #include "schedule/occurrence.h"
 #include "schedule/syntax.h"
 #include "support/text.h"
-#include "unit/civil_time.h"
+#include "unit/schedule/civil_time.h"
 
 namespace redlock::schedule::calendar_test {
 namespace {

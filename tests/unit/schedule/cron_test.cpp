@@ -7,7 +7,7 @@
 #include "schedule/cron.h"
 #include "schedule/syntax.h"
 #include "support/text.h"
-#include "unit/civil_time.h"
+#include "unit/schedule/civil_time.h"
 
 namespace redlock::schedule {
 namespace {

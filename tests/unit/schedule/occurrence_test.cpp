@@ -12,7 +12,7 @@
 
 #include "schedule/cron.h"
 #include "schedule/occurrence.h"
-#include "unit/civil_time.h"
+#include "unit/schedule/civil_time.h"
 
 namespace redlock::schedule {
 namespace {

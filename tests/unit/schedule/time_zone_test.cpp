@@ -12,7 +12,7 @@
 #include "schedule/time_zone.h"
 #include "support/temp_dir.h"
 #include "support/text.h"
-#include "unit/civil_time.h"
+#include "unit/schedule/civil_time.h"
 
 namespace redlock::schedule {
 namespace {

@@ -10,7 +10,7 @@
 #include "schedule/cron.h"
 #include "schedule/occurrence.h"
 #include "schedule/timetable.h"
-#include "unit/civil_time.h"
+#include "unit/schedule/civil_time.h"
 
 TEST_SUITE_BEGIN("schedule.timetable");
 

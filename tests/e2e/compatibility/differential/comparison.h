@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <string>
 
-#include "e2e/differential/observation.h"
+#include "e2e/compatibility/differential/observation.h"
 
 namespace redlock::test::differential {
 

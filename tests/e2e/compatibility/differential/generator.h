@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "e2e/differential/scenario.h"
+#include "e2e/compatibility/differential/scenario.h"
 
 namespace redlock::test::differential {
 

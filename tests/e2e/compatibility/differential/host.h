@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "base/text.h"
-#include "e2e/differential/observation.h"
-#include "e2e/differential/stored_jobs.h"
+#include "e2e/compatibility/differential/observation.h"
+#include "e2e/compatibility/differential/stored_jobs.h"
 #include "support/quorum.h"
 
 namespace redlock::test::differential {

@@ -16,7 +16,7 @@
 #include <string>
 #include <vector>
 
-#include "e2e/differential/comparison.h"
+#include "e2e/compatibility/differential/comparison.h"
 
 namespace redlock::test::differential {
 

@@ -9,7 +9,7 @@
 #include <nlohmann/json.hpp>
 #include <string>
 
-#include "e2e/differential/scenario.h"
+#include "e2e/compatibility/differential/scenario.h"
 #include "support/launch.h"
 #include "support/text.h"
 

@@ -10,9 +10,9 @@
 #include <string>
 #include <vector>
 
-#include "e2e/differential/host.h"
-#include "e2e/differential/server_link.h"
-#include "e2e/differential/verdict.h"
+#include "e2e/compatibility/differential/host.h"
+#include "e2e/compatibility/differential/server_link.h"
+#include "e2e/compatibility/differential/verdict.h"
 #include "support/process.h"
 
 namespace redlock::test::differential {

@@ -7,7 +7,7 @@
 #include <random>
 #include <string>
 
-#include "e2e/differential/scenario.h"
+#include "e2e/compatibility/differential/scenario.h"
 
 namespace redlock::test::differential {
 

@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
-#include "e2e/differential/outage.h"
-#include "e2e/released_programs.h"
+#include "e2e/compatibility/differential/outage.h"
+#include "e2e/compatibility/released_programs.h"
 
 namespace redlock::test::differential {
 

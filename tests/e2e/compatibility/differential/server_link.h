@@ -10,7 +10,7 @@
 #include <utility>
 
 #include "base/unique_fd.h"
-#include "e2e/differential/outage.h"
+#include "e2e/compatibility/differential/outage.h"
 #include "support/redis_server.h"
 
 namespace redlock::test::differential {

@@ -9,7 +9,7 @@
 #include <tuple>
 #include <vector>
 
-#include "e2e/differential/scenario.h"
+#include "e2e/compatibility/differential/scenario.h"
 #include "support/redis_server.h"
 
 namespace redlock::test::differential {

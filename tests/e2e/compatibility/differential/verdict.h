@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
-#include "e2e/differential/host.h"
-#include "e2e/differential/intended.h"
+#include "e2e/compatibility/differential/host.h"
+#include "e2e/compatibility/differential/intended.h"
 
 namespace redlock::test::differential {
 
