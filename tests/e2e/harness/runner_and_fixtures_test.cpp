@@ -187,6 +187,21 @@ TEST_CASE("a skipped test is named with the reason, and fails if RR_NO_SKIP is s
   CHECK_EXIT(skipped.env("RR_NO_SKIP", "1").run(), exit_with(1));
 }
 
+TEST_CASE("the summary counts each skipped test once, by reason, and names the full list") {
+  const TempDir directory;
+  const std::string list = directory.file("skipped");
+  Launch summary({RR_SOURCE_DIR "/scripts/summarize-skips", list});
+  const ProcessResult without_skips = summary.run();
+  CHECK_EXIT(without_skips, exit_with(0));
+  CHECK(without_skips.out.empty());
+
+  directory.write("skipped", "root\tb\nIPv6\tc\nroot\ta\nroot\tb\n");
+  const ProcessResult result = summary.run();
+  CHECK_EXIT(result, exit_with(0));
+  CHECK(contains(result.out, list + "):\n      2 root\n      1 IPv6\nTo run them too"));
+  CHECK(read_file(list) == "IPv6\tc\nroot\ta\nroot\tb\n");
+}
+
 TEST_CASE("a test that evaluates no assertion fails") {
   const ProcessResult result = Launch({RR_FLAKY, "--test-case=checks nothing"}).run();
   CHECK_EXIT(result, exit_with(1));
