@@ -11,6 +11,7 @@
 #include "os/identity.h"
 #include "support/gateway.h"
 #include "support/lock_run.h"
+#include "support/phrases.h"
 #include "support/quorum.h"
 
 TEST_SUITE_BEGIN("break");
@@ -78,10 +79,10 @@ TEST_CASE("the history shows a break until the holder records its end") {
     const auto history = [&] { return redlock(quorum, {"--history", "job"}).run().out; };
     Run holder = start_holder(redlock(quorum, {"--slots", slots}));
     CHECK_EXIT(redlock(quorum, {"--slots", slots}).args(kBreak).run(), exit_with(0));
-    CHECK_MESSAGE(contains(history(), "lock removed with --break"), history());
+    CHECK_MESSAGE(contains(history(), "lock " + phrase::kRemovedWithBreak), history());
     holder.signal(SIGTERM);
     holder.wait();
-    CHECK_MESSAGE(!contains(history(), "no end recorded"), history());
+    CHECK_MESSAGE(!contains(history(), phrase::kNoEndRecorded), history());
   }
 }
 
@@ -101,10 +102,11 @@ TEST_CASE("the holder and the history name who has used --break") {
       CHECK_EXIT(redlock(quorum, {"--slots", slots}).args(kBreak).run(), exit_with(0));
       const ProcessResult result = holder.wait();
       CHECK_EXIT(result, exit_with(122));
-      CHECK_MESSAGE(result.err.ends_with(": the lock was removed with --break by " + by + "\n"),
-                    result.err);
+      CHECK_MESSAGE(
+          result.err.ends_with(": the lock was " + phrase::kRemovedWithBreak + " by " + by + "\n"),
+          result.err);
       CHECK(contains(redlock(quorum, {"--history", "job"}).run().out,
-                     "stopped: lock removed with --break by " + by + "\n"));
+                     "stopped: lock " + phrase::kRemovedWithBreak + " by " + by + "\n"));
       const auto run = nlohmann::json::parse(
           redlock(quorum, {"--history", "--json", "job"}).run().out)["runs"][0];
       CHECK(run["outcome"] == "lost");
@@ -121,15 +123,17 @@ TEST_CASE("a run that ends first reports a --break, but does not take a deleted 
                        server.url()})
           .run();
   CHECK_EXIT(broken, exit_with(3));
-  CHECK_MESSAGE(contains(broken.err, "the lock was removed with --break by "), broken.err);
-  CHECK(contains(redlock(server, {"--history", "job"}).run().out,
-                 "exit status 3, after the lock was removed with --break by "));
+  CHECK_MESSAGE(contains(broken.err, "the lock was " + phrase::kRemovedWithBreak + " by "),
+                broken.err);
+  CHECK(contains(
+      redlock(server, {"--history", "job"}).run().out,
+      phrase::kExitStatus + "3, after the lock was " + phrase::kRemovedWithBreak + " by "));
   Run holder = start_holder(redlock(server, {}));
   server.del(kJobKey);
   holder.signal(SIGTERM);
   const std::string err = holder.wait().err;
   CHECK_MESSAGE(contains(err, "was deleted, or the server restarted without it"), err);
-  CHECK(!contains(err, "removed with --break"));
+  CHECK(!contains(err, phrase::kRemovedWithBreak));
 }
 
 TEST_CASE("a full history records a --break without the name, and keeps its entries") {
@@ -151,7 +155,8 @@ TEST_CASE("--break removes a slot only if it is specified") {
   CHECK(contains(result.err, "--slots"));
   CHECK(server.exists(kJobKey + slot));
   CHECK_EXIT(redlock(server, {"--break", "--yes", "job" + slot}).run(), exit_with(0));
-  CHECK(contains(redlock(server, {"--history", "job"}).run().out, "lock removed with --break"));
+  CHECK(contains(redlock(server, {"--history", "job"}).run().out,
+                 "lock " + phrase::kRemovedWithBreak));
 }
 
 TEST_CASE("breaking a cooldown does not change the history") {

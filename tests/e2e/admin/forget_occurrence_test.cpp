@@ -11,6 +11,7 @@
 #include "store/token.h"
 #include "support/cluster.h"
 #include "support/gateway.h"
+#include "support/phrases.h"
 #include "support/quorum.h"
 #include "support/sentinel_group.h"
 #include "support/terminal.h"
@@ -69,7 +70,7 @@ void check_rerun(const Args& servers) {
   const ProcessResult rerun = job.launch(options).run();
   CHECK_EXIT(rerun, exit_with(0));
   CHECK(rerun.err == "");
-  CHECK(contains(job.launch(options).run().err, "already done"));
+  CHECK(contains(job.launch(options).run().err, phrase::kAlreadyDone));
 
   CHECK_EXIT(forget_when_released(job, "x"), exit_with(0));
   for (const char* const id : {"x", "x", "xy"}) CHECK_EXIT(job.run(id), exit_with(0));
@@ -146,7 +147,7 @@ TEST_CASE("the pause, the counter, skips, and the lock of other work are kept") 
   CHECK(server.exists(kJobPause));
   CHECK(server.get(kJobFence) == counter);
   CHECK(Json::parse(job.manage({"--history", "--json"}).out).at("skipped").size() == 2);
-  CHECK(contains(job.run("other").err, "already done"));
+  CHECK(contains(job.run("other").err, phrase::kAlreadyDone));
 }
 
 TEST_CASE("the cooldown of an occurrence is not ended while runs are waiting") {
@@ -158,7 +159,7 @@ TEST_CASE("the cooldown of an occurrence is not ended while runs are waiting") {
   const ProcessResult result = forget(job, "x");
   CHECK_EXIT(result, exit_with(75));
   CHECK(contains(result.err, "runs are waiting"));
-  CHECK(contains(job.run("x").err, "already done"));
+  CHECK(contains(job.run("x").err, phrase::kAlreadyDone));
 }
 
 TEST_CASE("--forget warns about a start whose lock was broken") {
@@ -185,7 +186,7 @@ TEST_CASE("a later attempt of a run whose start was forgotten counts") {
   record(server, State::running);
   CHECK_EXIT(forget(job, "x"), exit_with(0));
   record(server, State::succeeded, 2);
-  CHECK_SAFETY(contains(job.run("x").err, "already done"));
+  CHECK_SAFETY(contains(job.run("x").err, phrase::kAlreadyDone));
 }
 
 TEST_CASE("more attempts can be forgotten than a record keeps cancelled starts") {
@@ -215,7 +216,7 @@ TEST_CASE("forgetting an occurrence requires every server, and completes an earl
     quorum[2].set(store::archive_key(kLock, "x"), "text");
     const ProcessResult result = forget(job, "x");
     CHECK_EXIT(result, exit_with(69));
-    CHECK(contains(result.err, "does not contain a valid occurrence record"));
+    CHECK(contains(result.err, phrase::kInvalidValue + " occurrence record"));
   }
   SUBCASE("a server rejects the write") {
     quorum[2].command({"ACL", "SETUSER", "default", "-set"});

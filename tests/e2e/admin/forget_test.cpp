@@ -8,6 +8,7 @@
 #include "e2e/once_job.h"
 #include "support/cluster.h"
 #include "support/gateway.h"
+#include "support/phrases.h"
 #include "support/quorum.h"
 #include "support/sentinel_group.h"
 #include "support/terminal.h"
@@ -69,7 +70,7 @@ TEST_CASE("--forget covers all slots without --slots") {
   CHECK_EXIT(redlock(server, {"--forget", "--yes", "job#2"}).run(), exit_with(64));
   CHECK_EXIT(redlock(server, {"--pause", "1h", "job#2"}).run(), exit_with(64));
   CHECK_EXIT(job.manage({"--pause", "1h"}), exit_with(0));
-  CHECK(contains(redlock(server, {"--status", "job#2"}).run().out, "paused by"));
+  CHECK(contains(redlock(server, {"--status", "job#2"}).run().out, phrase::kPausedBy));
   CHECK_EXIT(redlock(server, {"--resume", "job#2"}).run(), exit_with(64));
   CHECK_EXIT(job.manage({"--forget", "--yes"}), exit_with(0));
   check_unlisted({"-r", server.url()});

@@ -11,6 +11,7 @@
 #include "e2e/once_job.h"
 #include "support/cluster.h"
 #include "support/gateway.h"
+#include "support/phrases.h"
 #include "support/quorum.h"
 #include "support/sentinel_group.h"
 
@@ -72,10 +73,11 @@ void check_freeze(const GlobFleet::Args& servers) {
   fleet.run({"--pause", "1h", "--note", "index", "job-short"});
 
   const ProcessResult paused = fleet.run({"--pause", "2h", "--note", "deploy", "job*"});
-  CHECK(paused.out.starts_with("job: paused by alice on "));
-  CHECK(contains(paused.out, "\njob-a: paused by alice on "));
-  CHECK(contains(paused.out, "\njob-long: the pause set by name remains: paused by alice on "));
-  CHECK(contains(paused.out, "\njob-short: paused by alice on "));
+  CHECK(paused.out.starts_with("job: " + phrase::kPausedBy + "alice on "));
+  CHECK(contains(paused.out, "\njob-a: " + phrase::kPausedBy + "alice on "));
+  CHECK(contains(paused.out,
+                 "\njob-long: the pause set by name remains: " + phrase::kPausedBy + "alice on "));
+  CHECK(contains(paused.out, "\njob-short: " + phrase::kPausedBy + "alice on "));
   CHECK(contains(paused.err, "job is still running on"));
   CHECK(std::ranges::count(paused.err, '\n') == 1);
   job.finish();

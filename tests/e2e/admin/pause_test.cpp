@@ -9,6 +9,7 @@
 #include "e2e/once_job.h"
 #include "support/cluster.h"
 #include "support/gateway.h"
+#include "support/phrases.h"
 #include "support/quorum.h"
 #include "support/sentinel_group.h"
 
@@ -19,7 +20,7 @@ namespace {
 
 void check_paused(const ProcessResult& result) {
   CHECK_EXIT(result, exit_with(75));
-  CHECK(contains(result.err, "paused by alice on "));
+  CHECK(contains(result.err, phrase::kPausedBy + "alice on "));
 }
 
 /// Pauses during a run, so that only the pause key can refuse the later ones.
@@ -68,7 +69,7 @@ TEST_CASE("a refused run honours -q and -E, reports the outcome paused, and reco
   const TempDir dir;
   const ProcessResult paused = job.manage({"--pause", "inf", "--json"});
   CHECK(nlohmann::json::parse(paused.out).at("pause").at("until").is_null());
-  CHECK(contains(paused.err, "no job has this name, but a new one would be paused"));
+  CHECK(contains(paused.err, phrase::kNoSuchJob + ", but a new one would be paused"));
   for (const char* const slots : {"1", "3"}) {
     const ProcessResult result =
         job.launch({"-q", "-E", "3", "--slots", slots, "--result-file", dir.file("result")}).run();
@@ -157,11 +158,11 @@ TEST_CASE("--pause and --resume require a majority of the servers") {
   // The one reachable copy prevents the run, but it could also be left over from an ended pause.
   const ProcessResult blocked = job.run("x");
   CHECK_EXIT(blocked, exit_with(69));
-  CHECK(contains(blocked.err, "paused by alice on "));
+  CHECK(contains(blocked.err, phrase::kPausedBy + "alice on "));
   CHECK_EXIT(job.manage({"--resume"}), exit_with(0));
   quorum[1].restart();
   Run run = job.hold({});
-  CHECK(contains(job.run("x").err, "held by"));
+  CHECK(contains(job.run("x").err, phrase::kHeldBy));
   job.finish();
   CHECK_EXIT(run.wait(), exit_with(0));
   quorum.each(0, 2, [](RedisServer& server) { server.kill9(); });

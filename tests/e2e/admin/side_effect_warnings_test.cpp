@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "e2e/virtual_time.h"
+#include "support/phrases.h"
 #include "support/quorum.h"
 #include "support/text.h"
 
@@ -205,7 +206,7 @@ TEST_CASE(
     args.insert(args.end(), {"migrate", "true"});
     const ProcessResult refused = fleet.run(args);
     CHECK_EXIT(refused, exit_with(75));
-    CHECK(contains(refused.err, "paused by bob on db1 until "));
+    CHECK(contains(refused.err, phrase::kPausedBy + "bob on db1 until "));
     CHECK(refused.err.ends_with("; note: deployment\n"));
     CHECK(lines_of(refused.err).size() == 1);
   }
@@ -224,19 +225,22 @@ TEST_CASE("--pause says whose pause it shortens or replaces") {
   fleet.run_silently({"--pause", "8h", "*", "--note", "incident"}, kBob);
   const std::string shortened = fleet.error({"--pause", "10m", "*"});
   CHECK(contains(shortened,
-                 "*: this shortens an earlier pause, set with '*', for 2 of 2 jobs (a, b): paused "
-                 "by bob on db1 until 2030-01-07 10:30:"));
+                 "*: this shortens an earlier pause, set with '*', for 2 of 2 jobs (a, b): " +
+                     phrase::kPausedBy + "bob on db1 until 2030-01-07 10:30:"));
   CHECK(shortened.ends_with("; note: incident"));
   CHECK(fleet.time.history("a")["pause"]["user"] == "alice");
 
   // Another user on the same host counts as another person, and so does the same user elsewhere.
   CHECK(contains(fleet.error({"--pause", "1h", "a"}, {"carol", "web1"}),
-                 "a: this replaces an earlier pause, set with '*': paused by alice on web1 until"));
-  CHECK(contains(fleet.error({"--pause", "inf", "a"}, {"carol", "web2"}),
-                 "a: this replaces an earlier pause: paused by carol on web1 until "));
+                 "a: this replaces an earlier pause, set with '*': " + phrase::kPausedBy +
+                     "alice on web1 until"));
+  CHECK(
+      contains(fleet.error({"--pause", "inf", "a"}, {"carol", "web2"}),
+               "a: this replaces an earlier pause: " + phrase::kPausedBy + "carol on web1 until "));
   // Two scripts may share one account, so a shorter pause is reported even to the same person.
   CHECK(fleet.error({"--pause", "1h", "a"}, {"carol", "web2"}) ==
-        "redlock-run: a: this shortens an earlier pause: paused by carol on web2 until --resume");
+        "redlock-run: a: this shortens an earlier pause: " + phrase::kPausedBy +
+            "carol on web2 until --resume");
 }
 
 TEST_CASE("--pause NAME and --resume NAME report each of the pauses that they remove") {
@@ -251,9 +255,11 @@ TEST_CASE("--pause NAME and --resume NAME report each of the pauses that they re
     REQUIRE(errors.size() == 2);
     const bool resumes = command[0] == "--resume";
     CHECK(contains(errors[0], resumes ? "this ends an earlier pause" : "this shortens an"));
-    CHECK(errors[0].ends_with(", set with 'db-*': paused by bob on db1 until --resume"));
+    CHECK(errors[0].ends_with(", set with 'db-*': " + phrase::kPausedBy +
+                              "bob on db1 until --resume"));
     CHECK(contains(errors[1], resumes ? "this ends an earlier pause" : "this replaces an"));
-    CHECK(contains(errors[1], ", set with '*-main': paused by carol on web2 until "));
+    CHECK(
+        contains(errors[1], ", set with '*-main': " + phrase::kPausedBy + "carol on web2 until "));
   }
 }
 
@@ -267,8 +273,8 @@ TEST_CASE("--resume GLOB says whose pause it ends after its own has expired") {
     fleet.run_silently({"--pause", "inf", "billing-*"}, other);
     CHECK(fleet.error({"--resume", "*"}) ==
           "redlock-run: *: this ends an earlier pause, set with 'billing-*', for 2 of 3 jobs "
-          "(billing-a, billing-b): paused by " +
-              other.user + " on " + other.host + " until --resume");
+          "(billing-a, billing-b): " +
+              phrase::kPausedBy + other.user + " on " + other.host + " until --resume");
     fleet.run_silently({"billing-a", "true"});
   }
 }
@@ -282,8 +288,8 @@ TEST_CASE("with --json, a removed pause is a JSON error, and at most five jobs a
   CHECK(Json::parse(resumed.out).size() == 6);
   CHECK(Json::parse(resumed.err).at("level") == "error");
   CHECK(Json::parse(resumed.err).at("message") ==
-        "this ends an earlier pause, set with '*', for 6 of 6 jobs (a, b, c, d, e, ...): paused by "
-        "bob on db1 until --resume");
+        "this ends an earlier pause, set with '*', for 6 of 6 jobs (a, b, c, d, e, ...): " +
+            phrase::kPausedBy + "bob on db1 until --resume");
 }
 
 TEST_CASE("--forget says whose pause it ends") {
@@ -291,7 +297,7 @@ TEST_CASE("--forget says whose pause it ends") {
   fleet.cron("job");
   fleet.run_silently({"--pause", "inf", "job"}, kBob);
   CHECK(Json::parse(fleet.error({"--json", "--forget", "--yes", "job"})).at("message") ==
-        "this ends an earlier pause: paused by bob on db1 until --resume");
+        "this ends an earlier pause: " + phrase::kPausedBy + "bob on db1 until --resume");
   fleet.cron("job");
   fleet.run_silently({"--pause", "inf", "job"});
   CHECK(fleet.errors({"--forget", "--yes", "job"}).empty());
@@ -322,7 +328,7 @@ TEST_CASE("each command says that no job has a mistyped name, and exits with 0")
     Args args = command;
     args.emplace_back("nightyl");
     CHECK(fleet.error(args) ==
-          "redlock-run: nightyl: no job has this name; see --history for the names");
+          "redlock-run: nightyl: " + phrase::kNoSuchJob + "; see --history for the names");
     args.emplace_back("--json");
     CHECK(Json::parse(fleet.error(args)).at("level") == "error");
   }
@@ -331,26 +337,26 @@ TEST_CASE("each command says that no job has a mistyped name, and exits with 0")
              exit_with(1));
   for (int i = 0; i < 2; ++i) {
     CHECK(fleet.error({"--pause", "1h", "nightyl"})
-              .ends_with("no job has this name, but a new one would be paused; see --history for "
-                         "the names"));
+              .ends_with(phrase::kNoSuchJob +
+                         ", but a new one would be paused; see --history for the names"));
   }
   fleet.run_silently({"nightyl", "true"}, kAlice, 75);
   CHECK(contains(fleet.error({"--pause", "1h", "db[12]"}),
-                 "no job has this name (brackets alone do not make a pattern), but a new one"));
-  CHECK(contains(fleet.error({"--pause", "1h", "db\\*"}), "no job has this name"));
-  CHECK(contains(fleet.error({"--forget", "--yes", "db?"}), "no job has this name"));
+                 phrase::kNoSuchJob + " (brackets alone do not make a pattern), but a new one"));
+  CHECK(contains(fleet.error({"--pause", "1h", "db\\*"}), phrase::kNoSuchJob));
+  CHECK(contains(fleet.error({"--forget", "--yes", "db?"}), phrase::kNoSuchJob));
   fleet.run_silently({"db1", "true"});
 
   CHECK(fleet.errors({"--forget", "--yes", "nightly"}).empty());
-  CHECK(contains(fleet.error({"--resume", "nightly"}), "no job has this name"));
+  CHECK(contains(fleet.error({"--resume", "nightly"}), phrase::kNoSuchJob));
 }
 
 TEST_CASE("a mistyped name is also reported while one server of three is down") {
   Fleet fleet(3);
   fleet.cron("nightly");
   fleet.quorum[0].kill9();
-  CHECK(contains(fleet.error({"--pause", "1h", "nightyl"}), "no job has this name"));
-  CHECK(contains(fleet.error({"--break", "--yes", "nighty"}), "no job has this name"));
+  CHECK(contains(fleet.error({"--pause", "1h", "nightyl"}), phrase::kNoSuchJob));
+  CHECK(contains(fleet.error({"--break", "--yes", "nighty"}), phrase::kNoSuchJob));
   fleet.run_silently({"--pause", "1h", "nightly"});
 }
 
@@ -439,7 +445,8 @@ TEST_CASE("a cron line that waits reports each pause twice a day, on one host") 
   const auto is_reported = [&](const Operator& host) {
     const ProcessResult result = fleet.run(line, host);
     CHECK_EXIT(result, exit_with(75));
-    CHECK((result.err.empty() || contains(result.err, "COMMAND was not started: paused by alice")));
+    CHECK((result.err.empty() ||
+           contains(result.err, "COMMAND was not started: " + phrase::kPausedBy + "alice")));
     return !result.err.empty();
   };
   CHECK(is_reported(kAlice));
@@ -460,7 +467,7 @@ TEST_CASE("a seventeenth pattern says whose pause it displaces") {
   for (int i = 0; i < 15; ++i) fleet.run_silently({"--pause", "2h", glob += '*'});
   const std::string error = fleet.error({"--pause", "2h", "j*"});
   CHECK(contains(error, "this replaces an earlier pause, set with '*'"));
-  CHECK(contains(error, "paused by bob on db1"));
+  CHECK(contains(error, phrase::kPausedBy + "bob on db1"));
 }
 
 }  // namespace

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "support/lock_run.h"
+#include "support/phrases.h"
 #include "support/temp_dir.h"
 
 TEST_SUITE_BEGIN("input");
@@ -27,7 +28,7 @@ TEST_CASE("a lock named after an action runs COMMAND with a warning that -q supp
   const ProcessResult result = redlock(server, {"status", "env"}).run();
   CHECK_EXIT(result, exit_with(0));
   CHECK(contains(result.out, "REDLOCK_KEY=lock:status\n"));
-  CHECK(contains(result.err, "did you mean --status NAME?"));
+  CHECK(contains(result.err, phrase::kDidYouMean + "--status NAME?"));
   CHECK(redlock(server, {"-q", "status", "env"}).run().err.empty());
 }
 

@@ -10,6 +10,7 @@
 
 #include "support/job_log.h"
 #include "support/lock_run.h"
+#include "support/phrases.h"
 #include "support/process.h"
 
 TEST_SUITE_BEGIN("output");
@@ -161,7 +162,8 @@ TEST_CASE("a closed pipe ends COMMAND silently, unless that uses an attempt") {
     return result.err;
   };
   CHECK(errors_with({}) == "");
-  CHECK(contains(errors_with({"-q", "--once-for", "x"}), "was terminated by SIGPIPE"));
+  CHECK(
+      contains(errors_with({"-q", "--once-for", "x"}), "was " + phrase::kTerminatedBy + "SIGPIPE"));
 }
 
 TEST_CASE("stderr on a full disk delays neither renewals nor killing the job") {

@@ -7,6 +7,7 @@
 #include <string>
 
 #include "support/lock_run.h"
+#include "support/phrases.h"
 #include "support/process.h"
 #include "support/terminal.h"
 
@@ -27,14 +28,14 @@ TEST_CASE("a short wait logs one line if CI is set, and nothing otherwise") {
   REQUIRE(wait_until([&] { return server.command({"ZCARD", "{lock:job}:waiters"}).integer == 5; }));
 
   Run piped = waiter().env("CI", "true").start();
-  piped.run_until([&] { return contains(piped.err(), " of 10m00s: held by"); });
+  piped.run_until([&] { return contains(piped.err(), " of 10m00s: " + phrase::kHeldBy); });
   // This takes another second, in which `piped` must not repeat its line.
   const Terminal terminal;
   Run on_terminal =
       waiter().env("CI", "1").env("TERM", "xterm").on_terminal(terminal.path()).start();
   std::string shown;
   on_terminal.run_until([&] { return contains(shown += terminal.shown(), "\n"); });
-  CHECK(contains(shown, "waiting for"));
+  CHECK(contains(shown, phrase::kWaitingFor));
 
   touch(dir.file("go"));
   CHECK_EXIT(piped.wait(), exit_with(0));

@@ -9,6 +9,7 @@
 
 #include "support/job_log.h"
 #include "support/lock_run.h"
+#include "support/phrases.h"
 #include "support/quorum.h"
 #include "support/requirements.h"
 
@@ -94,7 +95,7 @@ void check_excluded_by_clients(std::size_t servers) {
     // Use a longer TTL than the other client, so that an accidental renewal is detected.
     const ProcessResult result = ours(quorum, {"-n", "--ttl", "90s"}, {"exit", "11"}).run();
     CHECK_EXIT(result, exit_with(75));
-    CHECK(contains(result.err, "redlock-run: job: held by another program"));
+    CHECK(contains(result.err, "redlock-run: job: " + phrase::kHeldBy + "another program"));
     CHECK(quorum.count(kInteropKey) == servers);
     CHECK(quorum.values(kInteropKey) == before);
     quorum.each(0, servers, [](RedisServer& server) {

@@ -21,6 +21,11 @@ inline std::string program_of(Version version) {
   return version == Version::current ? binary() : released_directory(version) + "redlock-run";
 }
 
+/// What `version` prints. Rewording a message does not change the released programs.
+inline std::string wording_of(Version version, const std::string& current, const char* released) {
+  return version == Version::current ? current : released;
+}
+
 inline Requirement has_released() {
   return {exists(program_of(Version::format1)) && exists(program_of(Version::format2)) &&
               exists(program_of(Version::format3)) && exists(program_of(Version::format4)) &&

@@ -10,6 +10,7 @@
 
 #include "e2e/compatibility/released_programs.h"
 #include "e2e/virtual_time.h"
+#include "support/phrases.h"
 
 TEST_SUITE_BEGIN("released_remind");
 
@@ -47,7 +48,7 @@ TEST_CASE("released versions list no further job after --remind and a pause, and
     const auto old = [&](const Args& args) { return time.launch(args, program_of(version)).run(); };
     CHECK_EXIT(time.run(daily("job", "false")), exit_with(1));
     time.advance_to(kHour);
-    CHECK(time.run(kCheck).out.starts_with("job: overdue by "));
+    CHECK(time.run(kCheck).out.starts_with("job: " + phrase::kOverdueBy));
     CHECK_EXIT(time.run({"--history", "typo", "--within", "1d", "--remind", "1d"}), exit_with(1));
     for (const char* const argument : {"*", "job"}) {
       CHECK_EXIT(time.run({"--pause", "inf", argument}), exit_with(0));
@@ -81,7 +82,7 @@ TEST_CASE("a failed run of a released version keeps the state of --remind") {
     VirtualTime time(server);
     CHECK_EXIT(time.run(daily("job", "false")), exit_with(1));
     time.advance_to(kDay - kHour);
-    CHECK(time.run(kCheck).out.starts_with("job: overdue by "));
+    CHECK(time.run(kCheck).out.starts_with("job: " + phrase::kOverdueBy));
     time.advance_to(kDay);
     CHECK_EXIT(time.launch(daily("job", "false"), program_of(version)).run(), exit_with(1));
     time.advance_to(kDay + kHour);
@@ -105,11 +106,13 @@ TEST_CASE("1.2.0 and this version together report a problem once per interval of
     };
     CHECK_EXIT(time.run(daily("job", "false")), exit_with(1));
     time.advance_to(kHour);
-    CHECK(report(first).starts_with("job: overdue by "));
+    CHECK(
+        report(first).starts_with("job: " + wording_of(first, phrase::kOverdueBy, "overdue by ")));
     time.advance_to(2 * kHour);
     CHECK(report(second) == "");
     time.advance_to(14 * kHour);
-    CHECK(report(second).starts_with("job: overdue by "));
+    CHECK(report(second).starts_with("job: " +
+                                     wording_of(second, phrase::kOverdueBy, "overdue by ")));
     CHECK(report(first) == "");
   }
 }

@@ -14,6 +14,7 @@
 #include "support/gateway.h"
 #include "support/job_log.h"
 #include "support/lock_run.h"
+#include "support/phrases.h"
 #include "support/quorum.h"
 #include "support/skip.h"
 
@@ -110,7 +111,8 @@ TEST_CASE("released versions honour the pause of a glob, and 1.0.0 can show and 
     CHECK_EXIT(manage(Version::format3, {"--pause", "1h", glob}), exit_with(0));
   CHECK_EXIT(manage(Version::current, {"--pause", "1h", "x*"}), exit_with(1));
   CHECK(manage(Version::current, {"--resume", "x*"}).out == "x*: resumed\n");
-  CHECK(manage(Version::current, {"--pause", "1h", "*"}).out.starts_with("job: paused by "));
+  CHECK(manage(Version::current, {"--pause", "1h", "*"})
+            .out.starts_with("job: " + phrase::kPausedBy));
   CHECK(manage(Version::current, {"--resume", "*"}).out == "*: resumed\njob: resumed\n");
   CHECK(manage(Version::format3, {"--list"}).out == "");
 }
@@ -211,7 +213,7 @@ TEST_CASE("a format 1 run is listed as not recorded, and --within raises no fals
   CHECK_EXIT(job(Version::format1, quorum, {}, {}).run(), exit_with(0));
   const ProcessResult shown = redlock(quorum, {"--history", "job"}).run();
   CHECK_MESSAGE(contains(shown.out, "  not recorded\n"), shown.out);
-  CHECK(contains(shown.out, "  exit status 3\n"));
+  CHECK(contains(shown.out, "  " + phrase::kExitStatus + "3\n"));
   CHECK_EXIT(redlock(quorum, {"--history", "job", "--within", "1h"}).run(), exit_with(69));
   CHECK_EXIT(job(Version::current, quorum, {}, {}).run(), exit_with(0));
   CHECK_EXIT(redlock(quorum, {"--history", "job", "--within", "1h"}).run(), exit_with(0));
@@ -285,7 +287,7 @@ TEST_CASE("released versions share a queue with occurrences, and do not list the
     waiter.run_until([&] { return quorum[0].exists("{lock:job}:waiters"); });
     once.finish();
     CHECK_EXIT(waiter.wait(), exit_with(3));
-    CHECK(contains(once.run("x").err, "already done"));
+    CHECK(contains(once.run("x").err, phrase::kAlreadyDone));
     // The documented command line for a mixed fleet.
     CHECK_EXIT(once.launch({"--once-for", "y", "--once-per", "1h"}).run(), exit_with(0));
     CHECK_EXIT(job(old, quorum, {"--once-per", "1h"}, {}).run(), exit_with(75));
@@ -326,7 +328,7 @@ TEST_CASE("versions since 1.0.0 share successes and attempts in both directions"
       CHECK_EXIT(attempt(first, "3", "true"), exit_with(0));
       const ProcessResult skipped = attempt(second, "4", "false");
       CHECK_EXIT(skipped, exit_with(0));
-      CHECK_SAFETY(contains(skipped.err, "already done"));
+      CHECK_SAFETY(contains(skipped.err, wording_of(second, phrase::kAlreadyDone, "already done")));
       CHECK_FALSE(contains(skipped.err, "schedule"));
       CHECK_FALSE(contains(skipped.err, "unknown host"));
     }
@@ -372,7 +374,8 @@ TEST_CASE("the IDs of version 1.0.0 stay done after an upgrade, and it cannot ev
     for (int i = 0; i < count; ++i) {
       const ProcessResult result =
           run_version(version, quorum, {"--once-for", name + std::to_string(i), "job", "true"});
-      CHECK_SAFETY(contains(result.err, "already done") == is_done);
+      CHECK_SAFETY(contains(result.err,
+                            wording_of(version, phrase::kAlreadyDone, "already done")) == is_done);
     }
   };
   loop(Version::format3, "old", 64, false);
@@ -391,7 +394,7 @@ TEST_CASE("released versions read a job with archives, notices and a forwarded s
                                                     dir.file("in") + "; exec sleep 600' & wait")
                    .start();
   holder.run_until([&] { return exists(dir.file("in")); });
-  CHECK(contains(once.run("dropped").err, "was skipped"));
+  CHECK(contains(once.run("dropped").err, phrase::kWasSkipped));
   holder.signal(SIGTERM);
   CHECK_EXIT(holder.wait(), exit_with(0));
   for (const Version old :
@@ -428,10 +431,10 @@ TEST_CASE("a --break is reported whichever version holds the lock or breaks it")
     CHECK_EXIT(inspect(pair.second, {"--break", "--yes", "job"}), exit_with(0));
     const ProcessResult result = holder.wait();
     CHECK_EXIT(result, exit_with(122));
-    CHECK(result.err.ends_with("the lock was removed with --break\n") ==
+    CHECK(result.err.ends_with("the lock was " + phrase::kRemovedWithBreak + "\n") ==
           (pair.first == Version::current));
     CHECK(contains(inspect(Version::current, {"--history", "job"}).out,
-                   "stopped: lock removed with --break\n"));
+                   "stopped: lock " + phrase::kRemovedWithBreak + "\n"));
   }
 }
 
@@ -522,7 +525,7 @@ TEST_CASE("released versions share a job with a timer, and ignore its repeated s
     CHECK(time.run(timer).out == "ran\n");
     const ProcessResult skipped = old(cron);
     CHECK_SAFETY(skipped.out + skipped.err == "");
-    CHECK(contains(time.run(timer).err, "repeated start skipped"));
+    CHECK(contains(time.run(timer).err, phrase::kRepeatedStartSkipped));
     const ProcessResult history = old({"--history", "job"});
     CHECK_EXIT(history, exit_with(0));
     CHECK_FALSE(contains(history.out, "alternate"));

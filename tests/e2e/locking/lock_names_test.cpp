@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "support/lock_run.h"
+#include "support/phrases.h"
 #include "support/quorum.h"
 
 TEST_SUITE_BEGIN("name");
@@ -98,7 +99,7 @@ TEST_CASE("without a prefix, only the first of NAME and {NAME} can have occurren
     const ProcessResult refused = run(second, "1");
     CHECK_EXIT(refused, exit_with(78));
     CHECK(contains(refused.err, "differs only by enclosing braces"));
-    CHECK(contains(run(first, "1").err, "already done"));
+    CHECK(contains(run(first, "1").err, phrase::kAlreadyDone));
     CHECK(run(first, "2").out == "ran\n");
     CHECK_EXIT(redlock(quorum, {"--prefix=", "--yes", "--forget", second}).run(), exit_with(0));
     CHECK(run(second, "1").out == "ran\n");

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "support/lock_run.h"
+#include "support/phrases.h"
 #include "support/quorum.h"
 #include "support/sentinel_group.h"
 
@@ -46,7 +47,7 @@ TEST_CASE("the release is retried across a server restart, until a second signal
   SUBCASE("a second signal") {
     job.run.signal(SIGINT);
     CHECK_EXIT(job.run.wait(), exit_with(0));
-    CHECK(contains(job.run.err(), "not released"));
+    CHECK(contains(job.run.err(), phrase::kNotReleased));
   }
 }
 

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "support/lock_run.h"
+#include "support/phrases.h"
 #include "support/process.h"
 #include "support/quorum.h"
 
@@ -107,7 +108,7 @@ TEST_CASE("warn: COMMAND continues after one warning, and its exit status is pro
       const std::string output = run.err();
       return std::count(output.begin(), output.end(), '\n');
     };
-    REQUIRE(wait_until([&run] { return contains(run.err(), "lease lost: "); }));
+    REQUIRE(wait_until([&run] { return contains(run.err(), phrase::kLeaseLost + ": "); }));
     CHECK(contains(run.err(), "other hosts may start it"));
     if (unresponsive) server.resume();
     job.end(run);

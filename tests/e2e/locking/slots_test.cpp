@@ -8,6 +8,7 @@
 #include "support/cluster.h"
 #include "support/job_log.h"
 #include "support/lock_run.h"
+#include "support/phrases.h"
 #include "support/quorum.h"
 
 TEST_SUITE_BEGIN("slots");
@@ -51,7 +52,7 @@ void check_all_slots_held(const StartJob& start) {
   }
   const ProcessResult refused = start({"--slots", "2"}, {"exit", "0"}).run();
   CHECK_EXIT(refused, exit_with(75));
-  CHECK(contains(refused.err, "all 2 slots are in use; next to expire: held by "));
+  CHECK(contains(refused.err, "all 2 slots are in use; next to expire: " + phrase::kHeldBy));
   touch(dir.file("go"));
   for (Run& run : runs) CHECK_EXIT(run.wait(), exit_with(0));
   CHECK_EXIT(start({"--slots", "2"}, {"exit", "7"}).run(), exit_with(7));

@@ -8,6 +8,7 @@
 
 #include "e2e/virtual_time.h"
 #include "support/lock_run.h"
+#include "support/phrases.h"
 
 TEST_SUITE_BEGIN("wait");
 
@@ -46,9 +47,9 @@ TEST_CASE("a held lock is reported with the holder's host, pid, age and remainin
   const ProcessResult result = redlock(held.server, {"job", "true"}).run();
   CHECK_EXIT(result, exit_with(75));
   CHECK(result.out == "");
-  const std::regex line(
-      "redlock-run: job: held by (\\S+) \\(pid (\\d+)\\) for (less than )?([0-9hms.]+), "
-      "lease ends in ([0-9hms.]+)\n");
+  const std::regex line("redlock-run: job: " + phrase::kHeldBy +
+                        "(\\S+) \\(pid (\\d+)\\) for (less than )?([0-9hms.]+), "
+                        "lease ends in ([0-9hms.]+)\n");
   std::smatch part;
   REQUIRE_MESSAGE(std::regex_match(result.err, part, line), result.err);
   CHECK(part[1] == this_host());
@@ -62,7 +63,7 @@ TEST_CASE("-w D times out after D with status 75") {
   CHECK_EXIT(result, exit_with(75));
   CHECK(result.elapsed >= milliseconds(1'500));
   CHECK(result.elapsed < milliseconds(4'000));
-  CHECK(contains(result.err, "held by"));
+  CHECK(contains(result.err, phrase::kHeldBy));
   held.end();
 }
 

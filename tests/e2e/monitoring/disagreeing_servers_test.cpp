@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "e2e/once_job.h"
+#include "support/phrases.h"
 #include "support/quorum.h"
 #include "support/sentinel_group.h"
 #include "support/terminal.h"
@@ -145,7 +146,7 @@ TEST_CASE("--break shows the holder, even if a failed server leaves the pause un
   quorum[2].kill9();
   const ProcessResult result = redlock(quorum, {"--break", "--yes", "--slots", "2", "job"}).run();
   CHECK_EXIT(result, exit_with(0));
-  CHECK(result.out.starts_with("job: 1 of 2 slots held\n"));
+  CHECK(result.out.starts_with("job: 1 of 2 " + phrase::kSlotsHeld + "\n"));
 }
 
 TEST_CASE("--break reports what it has deleted if a holder changes during the prompt") {
@@ -223,7 +224,7 @@ TEST_CASE("--pause reports a mistyped variable, as a run does") {
   const RedisServer server;
   const ProcessResult result =
       redlock(server, {"--pause", "1h", "job"}).env("REDLOCK_RUN_PREFX", "a").run();
-  CHECK(contains(result.err, "REDLOCK_RUN_PREFX: unknown variable"));
+  CHECK(contains(result.err, "REDLOCK_RUN_PREFX: " + phrase::kUnknownVariable));
 }
 
 TEST_CASE("--status finds the slots with one command, and without it if that is denied") {

@@ -10,6 +10,7 @@
 
 #include "e2e/once_job.h"
 #include "support/lock_run.h"
+#include "support/phrases.h"
 #include "support/quorum.h"
 #include "support/requirements.h"
 
@@ -237,7 +238,7 @@ TEST_CASE("an unreadable schedule keeps the old values") {
   host.quorum[0].set(kJobRecord, "other data");
   const ProcessResult result = host.exporter().run();
   CHECK_EXIT(result, exit_with(69));
-  CHECK(contains(result.err, "does not contain a valid occurrence record"));
+  CHECK(contains(result.err, phrase::kInvalidValue + " occurrence record"));
   CHECK(read_file(host.file) == complete);
 }
 
@@ -262,7 +263,8 @@ TEST_CASE("an export fails if the file cannot be written") {
   const ProcessResult result =
       redlock(server, {"-q", "--history", "--metrics-file", "/nowhere/jobs.prom"}).run();
   CHECK_EXIT(result, exit_with(71));
-  CHECK(contains(result.err, "cannot write /nowhere/jobs.prom: No such file or directory"));
+  CHECK(
+      contains(result.err, phrase::kCannotWrite + "/nowhere/jobs.prom: No such file or directory"));
 }
 
 TEST_CASE("the alert rules pass the cases in alert_rules.yml") {

@@ -10,6 +10,7 @@
 
 #include "support/cluster.h"
 #include "support/lock_run.h"
+#include "support/phrases.h"
 #include "support/process.h"
 #include "support/quorum.h"
 
@@ -82,12 +83,13 @@ TEST_CASE("the history records every kind of outcome") {
   const ProcessResult shown = redlock(server, {"--history", "job"}).run();
   CHECK_EXIT(shown, exit_with(0));
   CHECK(shown.out.starts_with("STARTED "));
-  for (const char* result : {"ok\n", "exit status 3\n", "killed by SIGKILL\n", "not started: ",
-                             "stopped by --max-run\n", "stopped: lease lost, or guard killed\n"}) {
+  for (const std::string& result : std::vector<std::string>{
+           "ok\n", phrase::kExitStatus + "3\n", "killed by SIGKILL\n",
+           "not started: ", "stopped by --max-run\n", "stopped: lease lost, or guard killed\n"}) {
     CHECK_MESSAGE(contains(shown.out, result), shown.out);
   }
   const ProcessResult status = redlock(server, {"--status", "job"}).run();
-  CHECK_MESSAGE(contains(status.out, "job: last run 20"), status.out);
+  CHECK_MESSAGE(contains(status.out, "job: " + phrase::kLastRun + "20"), status.out);
   CHECK(contains(status.out, ": stopped: lease lost, or guard killed\n"));
 }
 
@@ -98,7 +100,7 @@ TEST_CASE("with --on-lost warn, the history records both the outcome and the los
       probe_job(server, {"--ttl", "1s", "--on-lost", "warn"}, {"await", dir.file("go")}).start();
   REQUIRE(wait_until([&] { return server.exists(kJobKey); }));
   server.del(kJobKey);
-  run.run_until([&run] { return contains(run.err(), "lease lost"); });
+  run.run_until([&run] { return contains(run.err(), phrase::kLeaseLost); });
   touch(dir.file("go"));
   CHECK_EXIT(run.wait(), exit_with(0));
   const Json last = history(server, "job")["runs"][0];
@@ -119,9 +121,9 @@ TEST_CASE("after a host crash a run is listed as running until its lease expires
     REQUIRE(wait_until([&] { return quorum.count(kJobKey) == 0; }));
     CHECK(outcomes(quorum, "job") == StringList{"unknown"});
     const ProcessResult shown = redlock(quorum, {"--history", "job"}).run();
-    CHECK_MESSAGE(
-        contains(shown.out, "  -     no end recorded: possible host or network failure\n"),
-        shown.out);
+    CHECK_MESSAGE(contains(shown.out, "  -     " + phrase::kNoEndRecorded +
+                                          ": possible host or network failure\n"),
+                  shown.out);
   }
 }
 
@@ -311,7 +313,7 @@ TEST_CASE("--within exits 0 after a recent success, 1 without one, and 69 if the
   };
   const ProcessResult never = query({"job"});
   CHECK_EXIT(never, exit_with(1));
-  CHECK(never.out == "job: no success recorded\n");
+  CHECK(never.out == "job: " + phrase::kNoSuccessRecorded + "\n");
   redlock(server, {"job", "true"}).run();
   redlock(server, {"job", "sh", "-c", "exit 3"}).run();
   const ProcessResult recent = query({"job"});
@@ -321,7 +323,7 @@ TEST_CASE("--within exits 0 after a recent success, 1 without one, and 69 if the
   redlock(server, {"other", "false"}).run();
   const ProcessResult one = query({"-q", "*"});
   CHECK_EXIT(one, exit_with(1));
-  CHECK(contains(one.out, "other: no success recorded; last run 20"));
+  CHECK(contains(one.out, "other: " + phrase::kNoSuccessRecorded + "; " + phrase::kLastRun + "20"));
   CHECK(!contains(one.out, "job"));
   sleep_for(milliseconds(100));
   const ProcessResult late = redlock(server, {"--history", "job", "--within", "50ms"}).run();

@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "e2e/virtual_time.h"
+#include "support/phrases.h"
 #include "support/quorum.h"
 #include "support/temp_dir.h"
 #include "support/test_size.h"
@@ -139,16 +140,17 @@ struct Problem {
 /// What has to be mailed. This follows from the events above, and not from any output.
 std::vector<Problem> make_problems(const std::string& dead_server) {
   std::vector<Problem> problems{
-      {Reporter::check, "this check has no earlier state", {kMonth.begin, kMonth.begin + 1}},
-      {Reporter::check, "invoices: overdue by", {kFailure + kTolerance, kMonth.end}},
+      {Reporter::check, phrase::kNoEarlierState, {kMonth.begin, kMonth.begin + 1}},
+      {Reporter::check, "invoices: " + phrase::kOverdueBy, {kFailure + kTolerance, kMonth.end}},
       {Reporter::check, dead_server, kOutage},
   };
   for (const Overrun& overrun : kOverruns) {
     const Time first_skip = overrun.starts.begin + kSyncInterval;
     const Time end = overrun.starts.end + overrun.duration;
-    problems.push_back({Reporter::runs, "the lock is taken by other work", {first_skip, end}});
+    problems.push_back({Reporter::runs, phrase::kTakenByOtherWork, {first_skip, end}});
     if (overrun.duration > kSyncInterval + kTolerance)
-      problems.push_back({Reporter::check, "sync: overdue by", {first_skip + kTolerance, end}});
+      problems.push_back(
+          {Reporter::check, "sync: " + phrase::kOverdueBy, {first_skip + kTolerance, end}});
   }
   return problems;
 }

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "e2e/once_job.h"
+#include "support/phrases.h"
 
 TEST_SUITE_BEGIN("note");
 
@@ -24,7 +25,7 @@ TEST_CASE("a note is shown as text with the user name, and is not stored with th
   const std::string note = R"(https://ci:***@ci/1?a="%s" [b]:1:2+\x0a\x1b[2J)";
   for (const std::string& text :
        {job.run("y").err, job.launch({"-w", "1"}).run().err, job.manage({"--status"}).out}) {
-    CHECK(contains(text, "held by bob on "));
+    CHECK(contains(text, phrase::kHeldBy + "bob on "));
     CHECK(contains(text, "; note: " + note + "\n"));
   }
   const auto holder = nlohmann::json::parse(job.manage({"--status", "--json"}).out).at("holder");

@@ -8,6 +8,7 @@
 #include "support/cluster.h"
 #include "support/gateway.h"
 #include "support/lock_run.h"
+#include "support/phrases.h"
 #include "support/process.h"
 #include "support/quorum.h"
 #include "support/sentinel_group.h"
@@ -68,7 +69,7 @@ TEST_CASE("--status and --list follow an occurrence from its first attempt to it
   client.run({"--once-for", "v1", "job", "sh", "-c", "exit 3"}, 3);
   const std::string failed = client.run({"--status", "job"}).out;
   CHECK(contains(failed, "job: occurrence 'v1': failed; attempt 1 started on "));
-  CHECK(contains(failed, " and exited with status 3\n"));
+  CHECK(contains(failed, " and " + phrase::kExitedWithStatus + "3\n"));
   CHECK(client.json({"--status", "job", "--once-for", "v1", "--attempts",
                      "1"})["occurrence_state"] == "exhausted");
 

@@ -9,6 +9,7 @@
 #include "e2e/once_job.h"
 #include "e2e/virtual_time.h"
 #include "support/cluster.h"
+#include "support/phrases.h"
 #include "support/quorum.h"
 #include "support/sentinel_group.h"
 #include "support/terminal.h"
@@ -60,8 +61,9 @@ void check_reports_stopped_job(VirtualTime time) {
   time.advance_to(kDay + 16 * kMinute);
   const ProcessResult missed = time.run({"-q", "--history", "--overdue", "15m"});
   CHECK_EXIT(missed, exit_with(1));
-  CHECK(missed.out.starts_with("backup: overdue by 16m"));
-  CHECK(contains(missed.out, "; due 2030-01-08 02:30:00; last run 2030-01-07 02:30:"));
+  CHECK(missed.out.starts_with("backup: " + phrase::kOverdueBy + "16m"));
+  CHECK(
+      contains(missed.out, "; due 2030-01-08 02:30:00; " + phrase::kLastRun + "2030-01-07 02:30:"));
   CHECK(lines_in(missed.out).size() == 1);
   CHECK(missed.err == "");
   CHECK_EXIT(time.run({"--history", "backup", "--overdue", "15m"}), exit_with(1));
@@ -117,7 +119,8 @@ TEST_CASE("a failed job stays overdue during its next run, until a manual run su
   cron(time, "job", kDaily, 3);
   CHECK(time.history("job")["due"] == "2030-01-07T02:30:00Z");
   CHECK(time.history("job")["job_state"] == "failed");
-  CHECK(contains(time.run({"--history", "--overdue", "15m"}).out, ": exit status 3\n"));
+  CHECK(contains(time.run({"--history", "--overdue", "15m"}).out,
+                 ": " + phrase::kExitStatus + "3\n"));
   CHECK_EXIT(time.run({"job", "true"}), exit_with(0));
   CHECK(time.monitor() == exit_with(0));
   CHECK(time.history("job")["job_state"] == "ok");
@@ -135,7 +138,8 @@ TEST_CASE("a pause by pattern excuses its own times, but does not hide a job tha
   CHECK_EXIT(time.run({"--history", "healthy", "--overdue", "15m"}), exit_with(0));
   const ProcessResult check = time.run({"-q", "--history", "--overdue", "15m"});
   CHECK_EXIT(check, exit_with(1));
-  CHECK(check.out.starts_with("stopped: overdue by 1d01h; due 2030-01-08 02:30:00; "));
+  CHECK(
+      check.out.starts_with("stopped: " + phrase::kOverdueBy + "1d01h; due 2030-01-08 02:30:00; "));
   CHECK(check.out.ends_with(" until --resume\n"));
   CHECK(time.history("healthy")["job_state"] == "paused");
   CHECK(time.history("healthy")["next"] == nullptr);
@@ -346,11 +350,12 @@ TEST_CASE("--pause NAME prints the failure or miss that it acknowledges, once an
     time.advance_to(kDay + 5 * kMinute);
     const std::string text =
         "this pause acknowledges that the job has not succeeded for 2030-01-08 02:30:00, so "
-        "--overdue no longer reports that; last run ";
+        "--overdue no longer reports that; " +
+        phrase::kLastRun;
     const ProcessResult failed = time.run({"-q", "--pause", "10m", "failed"});
     CHECK_EXIT(failed, exit_with(0));
     CHECK(failed.err.starts_with("redlock-run: failed: " + text + "2030-01-08 02:30:"));
-    CHECK(failed.err.ends_with(": exit status 3\n"));
+    CHECK(failed.err.ends_with(": " + phrase::kExitStatus + "3\n"));
     const ProcessResult missed = time.run({"-q", "--json", "--pause", "10m", "missed"});
     CHECK_EXIT(missed, exit_with(0));
     CHECK(Json::parse(missed.err).at("level") == "error");
@@ -425,12 +430,12 @@ TEST_CASE("--history NAME and --status show the schedule, the next run and the m
   REQUIRE(lines.size() == 7);
   CHECK(lines[3].starts_with(
       "schedule '30 3 * * *' in Europe/Berlin; next run 2030-01-13 02:30:00, in 2"));
-  CHECK(lines[4] == "overdue by 2d01h; due 2030-01-10 02:30:00");
+  CHECK(lines[4] == phrase::kOverdueBy + "2d01h; due 2030-01-10 02:30:00");
   CHECK(lines[5] == "missed 3 times, from 2030-01-10 02:30:00 to 2030-01-12 02:30:00");
   CHECK(lines[6] == "missed 2030-01-08 02:30:00");
   CHECK(time.run({"--status", "job"})
             .out.ends_with("job: " + lines[4] + "\njob: " + lines[5] + "\n"));
-  CHECK(time.run({"--history"}).out.ends_with("  ok; overdue by 2d01h\n"));
+  CHECK(time.run({"--history"}).out.ends_with("  ok; " + phrase::kOverdueBy + "2d01h\n"));
   for (const char* const action : {"--history", "--status"}) {
     const Json job = Json::parse(time.run({"--json", action, "job"}).out);
     CHECK(job["job_state"] == "missed");
@@ -466,7 +471,7 @@ TEST_CASE("the last failure is shown after later runs have displaced it") {
     REQUIRE(lines.size() == 22);
     CHECK(lines[20].ends_with(" ok"));
     CHECK(lines[21].starts_with("last failure "));
-    CHECK(job.manage({"--status"}).out.ends_with(": exit status 3\n"));
+    CHECK(job.manage({"--status"}).out.ends_with(": " + phrase::kExitStatus + "3\n"));
     CHECK(Json::parse(job.manage({"--json", "--history"}).out)["last_failure"]["exit_status"] == 3);
   }
 }

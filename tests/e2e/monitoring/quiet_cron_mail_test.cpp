@@ -10,6 +10,7 @@
 
 #include "e2e/once_job.h"
 #include "support/cluster.h"
+#include "support/phrases.h"
 #include "support/quorum.h"
 #include "support/sentinel_group.h"
 #include "support/terminal.h"
@@ -82,14 +83,15 @@ TEST_CASE("a fleet sends no mail while it is healthy, and one for a hung or dead
     CHECK(job.starts() == starts);
 
     kill_holder(job, cron("dead"));
-    check_one_mail(mail_of(job.launch(cron("dead", {"--attempts", "1"}))), "recorded no result");
+    check_one_mail(mail_of(job.launch(cron("dead", {"--attempts", "1"}))),
+                   phrase::kRecordedNoResult);
     CHECK(mail_of(job.launch(cron("dead", {"--attempts", "1"}))) == Args());
 
     Run hung = job.hold(cron("hung"));
     CHECK(mail_of(job.launch(cron("hung"))) == Args());
     const std::string pid = "(pid " + std::to_string(hung.pid()) + ")";
     const Args mail = mail_of(job.launch(cron("first")));
-    check_one_mail(mail, "occurrence 'first' was skipped");
+    check_one_mail(mail, "occurrence 'first' " + phrase::kWasSkipped);
     check_one_mail(mail, pid + " for ");
     CHECK(mail_of(job.launch(cron("first"))) == Args());
     CHECK(mail_of(job.launch(cron("second"))) == Args());
@@ -116,9 +118,9 @@ TEST_CASE("a hung holder is reported once with a server down, and again after tw
         .env("LD_PRELOAD", RR_CLOCK_AHEAD)
         .env("RR_AHEAD", std::to_string(hours * 3600));
   };
-  check_one_mail(mail_of(later("a", 0)), "was skipped");
+  check_one_mail(mail_of(later("a", 0)), phrase::kWasSkipped);
   CHECK(mail_of(later("b", 11)) == Args());
-  check_one_mail(mail_of(later("c", 13)), "was skipped");
+  check_one_mail(mail_of(later("c", 13)), phrase::kWasSkipped);
   CHECK(mail_of(later("d", 14)) == Args());
 }
 
@@ -130,7 +132,8 @@ TEST_CASE("a dropped occurrence keeps its outcome, and the result file gives the
   const ProcessResult dropped =
       job.launch({"-q", "-w", "0.1", "--result-file", dir.file("r"), "--once-for", "x"}).run();
   CHECK_EXIT(dropped, exit_with(75));
-  CHECK(contains(dropped.err, "'x' was skipped: the lock is retained after an earlier start"));
+  CHECK(contains(dropped.err,
+                 "'x' " + phrase::kWasSkipped + ": the lock is retained after an earlier start"));
   const Json result = Json::parse(read_file(dir.file("r")));
   CHECK(result["outcome"] == "held");
   CHECK(result["skip_reason"] == "held");
@@ -144,7 +147,7 @@ TEST_CASE("a plain lock, a pause and the cooldown of a host without --schedule a
   CHECK(mail_of(job.launch({"-q", "-E", "0", "--once-per", "1h", "--schedule", "@yearly"})) ==
         Args());
   // Without a scheduled time, nothing links the cooldown to the occurrence.
-  check_one_mail(mail_of(job.launch(cron("v2", {"--once-per", "1h"}))), "was skipped");
+  check_one_mail(mail_of(job.launch(cron("v2", {"--once-per", "1h"}))), phrase::kWasSkipped);
   CHECK_EXIT(job.manage({"--pause", "1h"}), exit_with(0));
   CHECK(mail_of(job.launch(cron("x"))) == Args());
   CHECK(job.starts() == ";");
@@ -195,7 +198,7 @@ TEST_CASE("-q reports --max-run, and says when it was reached by leftover proces
 TEST_CASE("-q reports a signal that ends COMMAND or the wait") {
   RedisServer server;
   const OnceJob job(server);
-  CHECK(contains(job.launch(cron("a"), "kill -9 $$").run().err, "terminated by SIGKILL"));
+  CHECK(contains(job.launch(cron("a"), "kill -9 $$").run().err, phrase::kTerminatedBy + "SIGKILL"));
   Run holder = job.hold(cron("b", {"--attempts", "1"}));
   const Launch standby = job.launch(cron("b", {"--attempts", "1", "-w", "1m"}));
   Run interrupted = standby.start();
@@ -206,7 +209,7 @@ TEST_CASE("-q reports a signal that ends COMMAND or the wait") {
   CHECK(contains(interrupted.err(), "received SIGTERM before COMMAND was started"));
   holder.signal(SIGTERM);
   CHECK_EXIT(holder.wait(), killed_by(SIGTERM));
-  CHECK(contains(holder.err(), "terminated by a forwarded SIGTERM"));
+  CHECK(contains(holder.err(), phrase::kTerminatedBy + "a forwarded SIGTERM"));
   CHECK_EXIT(waiter.wait(), exit_with(0));
   CHECK(waiter.err() == "");
 }
@@ -223,7 +226,7 @@ TEST_CASE("a success after a forwarded signal counts, but is reported and shown 
   run.signal(SIGTERM);
   CHECK_EXIT(run.wait(), exit_with(0));
   CHECK(contains(run.err(), "status 0 after a forwarded SIGTERM, which counts as a success"));
-  CHECK(contains(job.run("1.4").err, "and exited with status 0 after SIGTERM"));
+  CHECK(contains(job.run("1.4").err, "and " + phrase::kExitedWithStatus + "0 after SIGTERM"));
   CHECK(contains(job.manage({"--history"}).out, "ok, after SIGTERM"));
   const Json entry = Json::parse(job.manage({"--json", "--history"}).out)["runs"][0];
   CHECK(entry["exit_status"] == 0);
@@ -237,7 +240,7 @@ TEST_CASE("-q reports a lock that could not be released") {
   server.kill9();
   job.finish();
   CHECK_EXIT(run.wait(), exit_with(0));
-  CHECK(contains(run.err(), "not released"));
+  CHECK(contains(run.err(), phrase::kNotReleased));
 }
 
 TEST_CASE("a terminal shows why a run without -w is still retrying") {
@@ -251,10 +254,10 @@ TEST_CASE("a terminal shows why a run without -w is still retrying") {
                   .start();
     std::string shown;
     run.run_until([&] { return contains(shown += terminal.shown(), " of 10m00s: "); });
-    CHECK(contains(shown, "waiting up to 10m00s for the server"));
-    shown.erase(0, shown.find("waiting for"));
+    CHECK(contains(shown, phrase::kWaitingUpTo + "10m00s for the server"));
+    shown.erase(0, shown.find(phrase::kWaitingFor));
     run.run_until([&] { return contains(shown += terminal.shown(), "of its master"); });
-    CHECK(shown.starts_with("waiting for"));
+    CHECK(shown.starts_with(phrase::kWaitingFor));
   }
 }
 

@@ -12,6 +12,7 @@
 #include "e2e/virtual_time.h"
 #include "support/cluster.h"
 #include "support/fault_proxy.h"
+#include "support/phrases.h"
 #include "support/quorum.h"
 #include "support/sentinel_group.h"
 
@@ -48,7 +49,7 @@ std::string mail_of(const ProcessResult& result) {
 /// Runs a job, and then the first check, which always prints a line.
 void install(const Args& servers, const Args& check = kCheck) {
   CHECK_EXIT(redlock(servers + Args{"--schedule", kYearly, "job", "true"}).run(), exit_with(0));
-  CHECK(contains(redlock(servers + check).run().err, "this check has no earlier state"));
+  CHECK(contains(redlock(servers + check).run().err, phrase::kNoEarlierState));
 }
 
 /// Starts `line` during an outage, and returns once it has waited for longer than one retry.
@@ -160,7 +161,7 @@ TEST_CASE("an outage that begins at any request of a check changes nothing in it
       const ProcessResult result = proxy.run(check(), {Kind::lost_reply, {0}, i});
       CHECK_EXIT(result, exit_with(1));
       CHECK(lines_of(result.out).size() == 1);
-      CHECK(result.out.starts_with("job: no success recorded"));
+      CHECK(result.out.starts_with("job: " + phrase::kNoSuccessRecorded));
       CHECK(result.err == expected.err);
     }
   }
@@ -228,7 +229,8 @@ TEST_CASE("a check spends the timeout once on one server of three that hangs") {
   quorum[1].pause();
   const ProcessResult result = run_with_one_timeout(quorum.arguments() + kCheck);
   CHECK_EXIT(result, exit_with(0));
-  CHECK(contains(result.err, quorum[1].name() + ": no reply for 4s" + kStillQuorum));
+  CHECK(
+      contains(result.err, quorum[1].name() + ": " + phrase::kNoReply + " for 4s" + kStillQuorum));
 }
 
 TEST_CASE("a check spends the timeout once if its only server hangs") {
@@ -244,7 +246,7 @@ TEST_CASE("a check spends the timeout once if its only server hangs") {
   master.pause();
   const ProcessResult result = run_with_one_timeout(Args{"-r", url} + kCheck);
   CHECK_EXIT(result, exit_with(69));
-  CHECK(contains(result.err, "no reply for 4s"));
+  CHECK(contains(result.err, phrase::kNoReply + " for 4s"));
 }
 
 TEST_CASE("--pause spends the timeout once on a hung server, and still sends it the pause") {
@@ -256,7 +258,7 @@ TEST_CASE("--pause spends the timeout once on a hung server, and still sends it 
     const ProcessResult result =
         run_with_one_timeout(quorum.arguments() + Args{"--pause", "1h", operand});
     CHECK_EXIT(result, exit_with(0));
-    CHECK(contains(result.err, quorum[1].name() + ": no reply for 4s"));
+    CHECK(contains(result.err, quorum[1].name() + ": " + phrase::kNoReply + " for 4s"));
     quorum[1].resume();
     // A pause by pattern first reads the server's clock, and so never reaches a hung server.
     if (operand != "job") continue;
@@ -279,7 +281,7 @@ TEST_CASE("a failed rerun is mailed, although its time has succeeded before") {
     CHECK_EXIT(time.run(Args{"--attempts", "2"} + job + Args{"false"}), exit_with(1));
     const ProcessResult result = time.run(kCheck);
     CHECK_EXIT(result, exit_with(1));
-    CHECK(contains(result.out, "job: overdue by "));
+    CHECK(contains(result.out, "job: " + phrase::kOverdueBy));
     CHECK(contains(result.out, "; due 2030-01-07 02:30:00"));
     CHECK(mail_of(time.run(kCheck)) == "");
     CHECK_EXIT(time.run(Args{"--forget", "--yes"} + job), exit_with(0));

@@ -14,6 +14,7 @@
 
 #include "e2e/virtual_time.h"
 #include "support/cluster.h"
+#include "support/phrases.h"
 #include "support/quorum.h"
 #include "support/sentinel_group.h"
 
@@ -35,11 +36,10 @@ const std::string kEveryMinute = "* * * * *";
 /// The check that the manual recommends.
 const Args kCheck{"-q", "--history", "--overdue", "15m", "--remind", "12h"};
 const std::string kNoState =
-    "this check has no earlier state, because it is new or the servers have lost their data; it "
-    "covers ";
+    phrase::kNoEarlierState + ", because it is new or the servers have lost their data; it covers ";
 const std::string kCannotStore = "cannot store the state of --remind, so every check prints this: ";
 const std::string kStillQuorum = "; the other servers still form a quorum";
-const std::string kBlocked = "was skipped: the lock is taken by other work";
+const std::string kBlocked = phrase::kWasSkipped + ": " + phrase::kTakenByOtherWork;
 
 Args operator+(Args args, const Args& more) {
   args.insert(args.end(), more.begin(), more.end());
@@ -112,7 +112,7 @@ void check_failed_monthly_job(VirtualTime time) {
   for (std::int64_t now = 20 * kMinute; now < kDay + kHour; now += kHour) {
     const Mails mails = mails_at(time, now, 1);
     if (mails.empty()) continue;
-    check_one_mail(mails, {"monthly: overdue by "});
+    check_one_mail(mails, {"monthly: " + phrase::kOverdueBy});
     mailed.push_back(now / kHour);
   }
   CHECK(mailed == std::vector<std::int64_t>{0, 12, 24});
@@ -146,7 +146,7 @@ TEST_CASE("--within and a check by name remind in the same way") {
     CAPTURE(check);
     const Args line = Args{"-q", "--history"} + check + Args{"--remind", "12h"};
     const std::string problem =
-        check.back() == "1d" ? "job: no success in the last 1d" : "job: overdue by ";
+        check.back() == "1d" ? "job: no success in the last 1d" : "job: " + phrase::kOverdueBy;
     RedisServer server;
     VirtualTime time(server);
     cron(time, "job", kDaily);
@@ -211,7 +211,8 @@ TEST_CASE("each failure of an hourly job that fails every other time is a new pr
       time.advance_to(hour);
       cron(time, "job", "30 * * * *", 1);
       CHECK(mails_at(time, hour + 5 * kMinute, 0, line) == Mails{});
-      check_one_mail(mails_at(time, hour + 20 * kMinute, 1, line), {": exit status 1"});
+      check_one_mail(mails_at(time, hour + 20 * kMinute, 1, line),
+                     {": " + phrase::kExitStatus + "1"});
       CHECK(mails_at(time, hour + 35 * kMinute, 1, line) == Mails{});
       // No check sees the job between its success and its next failure.
       time.advance_to(hour + kHour);
@@ -262,10 +263,10 @@ TEST_CASE("40 overdue jobs are in one mail, and a further one is reported alone"
   VirtualTime time = time_of(quorum);
   for (int i = 0; i < 40; ++i) cron(time, "job" + std::to_string(i), kMonthly, 1);
   install_check(time);
-  const std::vector<std::string> all(40, ": overdue by ");
+  const std::vector<std::string> all(40, ": " + phrase::kOverdueBy);
   check_one_mail(mails_at(time, kHour, 1), all);
   cron(time, "further", "30 3 7 * *", 1);
-  check_one_mail(mails_at(time, 2 * kHour, 1), {"further: overdue by "});
+  check_one_mail(mails_at(time, 2 * kHour, 1), {"further: " + phrase::kOverdueBy});
   CHECK(mails_at(time, 12 * kHour, 1) == Mails{});
   check_one_mail(mails_at(time, 13 * kHour, 1), all);
 }
@@ -275,8 +276,8 @@ TEST_CASE("a check that starts a few seconds earlier than the last one still rem
   VirtualTime time(server);
   cron(time, "job", kMonthly, 1);
   install_check(time);
-  check_one_mail(mails_at(time, kHour + 5, 1), {"job: overdue by "});
-  check_one_mail(mails_at(time, 13 * kHour, 1), {"job: overdue by "});
+  check_one_mail(mails_at(time, kHour + 5, 1), {"job: " + phrase::kOverdueBy});
+  check_one_mail(mails_at(time, 13 * kHour, 1), {"job: " + phrase::kOverdueBy});
 }
 
 TEST_CASE("a check whose clock was a year ahead does not suppress later reports") {
@@ -286,8 +287,8 @@ TEST_CASE("a check whose clock was a year ahead does not suppress later reports"
   install_check(time);
   const std::int64_t ahead = VirtualTime::kStart + 365 * kDay - std::time(nullptr);
   const ProcessResult wrong = time.launch(kCheck).env("RR_AHEAD", std::to_string(ahead)).run();
-  CHECK(contains(wrong.out, "job: overdue by "));
-  check_one_mail(mails_at(time, kDay, 1), {"job: overdue by 1d"});
+  CHECK(contains(wrong.out, "job: " + phrase::kOverdueBy));
+  check_one_mail(mails_at(time, kDay, 1), {"job: " + phrase::kOverdueBy + "1d"});
   CHECK(mails_at(time, kDay + kHour, 1) == Mails{});
 }
 
@@ -297,10 +298,10 @@ TEST_CASE("--remind inf prints each problem once") {
   const Args line{"-q", "--history", "--overdue", "15m", "--remind", "inf"};
   cron(time, "job", kDaily, 1);
   install_check(time, line);
-  check_one_mail(mails_at(time, kHour, 1, line), {"job: overdue by "});
+  check_one_mail(mails_at(time, kHour, 1, line), {"job: " + phrase::kOverdueBy});
   CHECK(mails_at(time, 300 * kDay, 1, line) == Mails{});
   cron(time, "job", kDaily);
-  check_one_mail(mails_at(time, 301 * kDay + kHour, 1, line), {"job: overdue by "});
+  check_one_mail(mails_at(time, 301 * kDay + kHour, 1, line), {"job: " + phrase::kOverdueBy});
 }
 
 TEST_CASE("the skips of a hung every-minute job do not displace the reminder") {
@@ -310,7 +311,7 @@ TEST_CASE("the skips of a hung every-minute job do not displace the reminder") {
   const Run hung = start_long_run(time, kEveryMinute, input);
   install_check(time);
   check_one_mail(skips_at(time, 2 * kMinute), {kBlocked});
-  check_one_mail(mails_at(time, 20 * kMinute, 1), {"job: overdue by "});
+  check_one_mail(mails_at(time, 20 * kMinute, 1), {"job: " + phrase::kOverdueBy});
   for (std::int64_t now = 21 * kMinute; now < 70 * kMinute; now += kMinute)
     CHECK(skips_at(time, now) == Mails{});
   CHECK(mails_at(time, 70 * kMinute, 1) == Mails{});
@@ -376,7 +377,7 @@ TEST_CASE("runs that are too late are also reported twice a day, for each job") 
     for (const char* const name : {"a", "b"}) {
       const ProcessResult late =
           time.run({"-q", "--schedule", "30 * * * *", "--max-delay", "1m", name, "true"});
-      CHECK(contains(late.err, "did not start within") == (hour == 0 || hour == 13));
+      CHECK(contains(late.err, phrase::kDidNotStartWithin) == (hour == 0 || hour == 13));
     }
   }
 }
@@ -407,7 +408,7 @@ TEST_CASE("a pause without an end is reported from the seventh day, and no other
     CHECK(mails_at(time, 7 * kDay - kHour, 0) == Mails{});
     const Mails first = mails_at(time, 7 * kDay + kHour, 0);
     check_one_mail(first, {"job: still paused since 2030-01-07 02:3"});
-    check_one_mail(first, {", and possibly forgotten: paused by "});
+    check_one_mail(first, {", and possibly forgotten: " + phrase::kPausedBy});
     CHECK(mails_at(time, 7 * kDay + 12 * kHour, 0) == Mails{});
     check_one_mail(mails_at(time, 180 * kDay, 0), {"job: still paused since "});
     CHECK_EXIT(time.run({"--resume", argument}), exit_with(0));
@@ -456,7 +457,7 @@ TEST_CASE("the check says once that the server has been replaced by an empty one
   VirtualTime time(server);
   cron(time, "weekly", "30 2 * * 1", 1);
   cron(time, "daily", kDaily);
-  check_one_mail(mails_at(time, kHour, 1), {"weekly: overdue by ", kNoState + "2 jobs"});
+  check_one_mail(mails_at(time, kHour, 1), {"weekly: " + phrase::kOverdueBy, kNoState + "2 jobs"});
   server.kill9();
   VirtualTime::restart_empty(server);
   check_one_mail(mails_at(time, 2 * kHour, 1),
@@ -551,7 +552,8 @@ TEST_CASE("servers that lose their data one after another are reported when the 
   VirtualTime time = time_of(quorum);
   cron(time, "monthly", kMonthly, 1);
   cron(time, "hourly", "30 * * * *");
-  check_one_mail(mails_at(time, 20 * kMinute, 1), {"monthly: overdue by ", kNoState + "2 jobs"});
+  check_one_mail(mails_at(time, 20 * kMinute, 1),
+                 {"monthly: " + phrase::kOverdueBy, kNoState + "2 jobs"});
   for (std::size_t restarts = 1; restarts <= 6; ++restarts) {
     CAPTURE(restarts);
     const std::int64_t hour = static_cast<std::int64_t>(restarts) * kHour;
@@ -595,10 +597,10 @@ TEST_CASE("failed runs with --once-for do not displace the schedule of an overdu
   RedisServer server;
   VirtualTime time(server);
   cron(time, "job", kMonthly, 1);
-  check_one_mail(mails_at(time, kHour, 1), {"job: overdue by 1h", kNoState});
+  check_one_mail(mails_at(time, kHour, 1), {"job: " + phrase::kOverdueBy + "1h", kNoState});
   for (int i = 0; i < 70; ++i)
     CHECK_EXIT(time.run({"--once-for", std::to_string(i), "job", "false"}), exit_with(1));
-  check_one_mail(mails_at(time, 14 * kHour, 1), {"job: overdue by 14h"});
+  check_one_mail(mails_at(time, 14 * kHour, 1), {"job: " + phrase::kOverdueBy + "14h"});
 }
 
 /// Creates the user "reader", who may not write unless `may_write`, and returns its URL.
@@ -619,11 +621,11 @@ TEST_CASE("if the ACL keeps a quorum from storing the state, every check prints 
       quorum.set_url(i, reader_url(quorum[i], i >= read_only));
     VirtualTime time = time_of(quorum);
     time.advance_to(kHour);
-    CHECK(contains(time.run(kCheck).out, "job: overdue by "));
+    CHECK(contains(time.run(kCheck).out, "job: " + phrase::kOverdueBy));
     const Mails mails = mails_at(time, 2 * kHour, 1);
     CHECK(mails.size() == (read_only >= quorum.majority() ? 2 : 0));
     for (const std::string& mail : mails) {
-      check_one_mail({mail}, {"job: overdue by ", kCannotStore});
+      check_one_mail({mail}, {"job: " + phrase::kOverdueBy, kCannotStore});
       CHECK(contains(mail, "; see --check, and PERMISSIONS in redlock-run-servers(7)"));
     }
   }
@@ -633,11 +635,12 @@ TEST_CASE("a server that refuses writes gets every problem printed") {
   RedisServer server;
   VirtualTime time(server);
   cron(time, "job", kMonthly, 1);
-  check_one_mail(mails_at(time, kHour, 1), {"job: overdue by ", kNoState});
+  check_one_mail(mails_at(time, kHour, 1), {"job: " + phrase::kOverdueBy, kNoState});
   server.command({"CONFIG", "SET", "min-replicas-to-write", "1"});
   const ProcessResult result = time.run(kCheck);
   CHECK_EXIT(result, exit_with(1));
-  check_one_mail({result.out + result.err}, {"job: overdue by ", kCannotStore + server.name()});
+  check_one_mail({result.out + result.err},
+                 {"job: " + phrase::kOverdueBy, kCannotStore + server.name()});
 }
 
 TEST_CASE("a server whose memory is full still stores the state") {
@@ -646,7 +649,7 @@ TEST_CASE("a server whose memory is full still stores the state") {
   cron(time, "job", kMonthly, 1);
   server.command({"CONFIG", "SET", "maxmemory", "1"});
   REQUIRE(server.command({"SET", "key", "value"}).text.starts_with("OOM"));
-  check_one_mail(mails_at(time, kHour, 1), {"job: overdue by ", kNoState});
+  check_one_mail(mails_at(time, kHour, 1), {"job: " + phrase::kOverdueBy, kNoState});
   CHECK(mails_at(time, 2 * kHour, 1) == Mails{});
 }
 
@@ -706,7 +709,7 @@ TEST_CASE("without --remind, a check writes nothing, and prints only its results
     const std::string before = changes();
     const ProcessResult result = time.run({"-q", "--history", "--overdue", "15m"});
     CHECK_EXIT(result, exit_with(1));
-    check_one_mail({result.out + result.err}, {"job: overdue by "});
+    check_one_mail({result.out + result.err}, {"job: " + phrase::kOverdueBy});
     CHECK(changes() == before);
     CHECK_EXIT(time.run(kCheck), exit_with(1));
     CHECK(changes() != before);
@@ -723,7 +726,7 @@ TEST_CASE("without -q, and with --json, the results of all jobs are always print
   for (const bool is_first : {true, false}) {
     const ProcessResult text = time.run({"--history", "--overdue", "15m", "--remind", "12h"});
     CHECK_EXIT(text, exit_with(1));
-    check_one_mail({text.out}, {"bad: overdue by ", "good: not overdue"});
+    check_one_mail({text.out}, {"bad: " + phrase::kOverdueBy, "good: not overdue"});
     CHECK(contains(text.err, kStillQuorum));
     CHECK(contains(text.err, kNoState) == is_first);
 

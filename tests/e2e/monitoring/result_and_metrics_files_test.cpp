@@ -15,6 +15,7 @@
 
 #include "support/hung_mount.h"
 #include "support/lock_run.h"
+#include "support/phrases.h"
 #include "support/process.h"
 #include "support/requirements.h"
 #include "support/unprivileged.h"
@@ -197,7 +198,7 @@ TEST_CASE("an unwritable result file is logged and does not affect the status or
   const ProcessResult result =
       probe_job(server, {"--result-file", "/nowhere/result"}, {"exit", "3"}).run();
   CHECK_EXIT(result, exit_with(3));
-  CHECK(contains(result.err, "cannot write /nowhere/result: No such file or directory"));
+  CHECK(contains(result.err, phrase::kCannotWrite + "/nowhere/result: No such file or directory"));
   CHECK(only_records_left(server));
 }
 
@@ -313,7 +314,7 @@ TEST_CASE("a report is not written through a link that the kernel refuses to fol
                       R"(mount --bind -o nosymfollow "$0" "$0" && exec "$@")", links.path()})
               .run();
       CHECK_EXIT(result, exit_with(0));
-      CHECK(contains(result.err, "cannot write " + links.file(name)));
+      CHECK(contains(result.err, phrase::kCannotWrite + links.file(name)));
     }
   }
   CHECK(read_file(targets.file("existing")) == "old");
@@ -331,7 +332,7 @@ TEST_CASE("with --json, every stderr line is a JSON object, even for a name with
   for (std::string line; std::getline(lines, line); ++count) {
     const Json object = parsed(line);
     CHECK(object["level"] == "warning");
-    CHECK(contains(object["message"], "held by another program"));
+    CHECK(contains(object["message"], phrase::kHeldBy + "another program"));
   }
   CHECK(count == 1);
   CHECK(parsed(redlock({"--json", "--ttl", "x", "job", "true"}).run().err)["level"] == "error");

@@ -10,6 +10,7 @@
 #include "support/cluster.h"
 #include "support/gateway.h"
 #include "support/lock_run.h"
+#include "support/phrases.h"
 #include "support/quorum.h"
 #include "support/sentinel_group.h"
 #include "support/terminal.h"
@@ -72,16 +73,17 @@ void check_pause_without_runs(const Client& client) {
   client.run({"--pause", "1h", "--note", "new disk", "idle"});
   CHECK(client.json({"--status", "idle"}, 75)["state"] == "paused");
   CHECK(client.json({"--status", "idle", "--slots", "2"}, 75)["pause"]["note"] == "new disk");
-  client.expect({"--status", "idle"}, 75, "idle: paused by ");
+  client.expect({"--status", "idle"}, 75, "idle: " + phrase::kPausedBy);
   for (const Args& args : {Args{"--list"}, Args{"--history"}, Args{"--history", "idle"}}) {
     client.expect(args, 0, "new disk\n");
     CHECK(contains(client.json(args).dump(), R"("note":"new disk")"));
   }
   CHECK(client.json({"--list"})[0].at("holder").is_null());
-  client.expect({"--history", "idle", "--within", "1h"}, 1, "no success recorded; paused by ");
+  client.expect({"--history", "idle", "--within", "1h"}, 1,
+                phrase::kNoSuccessRecorded + "; " + phrase::kPausedBy);
   client.run({"--history", "--within", "1h"});
   client.run({"--pause", "inf", "good"});
-  client.expect({"--history", "--within", "1h"}, 0, " ago; paused by ");
+  client.expect({"--history", "--within", "1h"}, 0, " ago; " + phrase::kPausedBy);
 }
 
 void check_views(const Client& client) {
@@ -197,7 +199,7 @@ TEST_CASE("an invalid history, counter or queue makes the result incomplete") {
   for (const std::string& key : {kJobHistory, kJobFence, std::string("{lock:job}:waiters")}) {
     server.command({"FLUSHALL"});
     server.command({"RPUSH", key, "x"});
-    client.expect({"--status", "job"}, 69, "'" + key + "' does not contain a valid");
+    client.expect({"--status", "job"}, 69, "'" + key + "' " + phrase::kInvalidValue);
     CHECK(client.json({"--status", "job"}, 69)["incomplete"] == true);
   }
 }

@@ -9,6 +9,7 @@
 
 #include "support/cluster.h"
 #include "support/lock_run.h"
+#include "support/phrases.h"
 #include "support/process.h"
 #include "support/quorum.h"
 #include "support/terminal.h"
@@ -58,7 +59,7 @@ TEST_CASE("--status shows the holder, remaining lease and waiters of a held lock
   REQUIRE(wait_until([&] { return server.exists("{lock:job}:waiters"); }));
   const ProcessResult held = redlock(server, {"--status", "job"}).run();
   CHECK_EXIT(held, exit_with(75));
-  CHECK(held.out.starts_with("job: held by "));
+  CHECK(held.out.starts_with("job: " + phrase::kHeldBy));
   CHECK(contains(held.out, ", lease ends in 2"));
   CHECK(contains(held.out, ", fencing token "));
   CHECK(contains(held.out, ", 1 waiting\n"));
@@ -95,7 +96,7 @@ TEST_CASE("--status with --slots counts the held slots and exits 0 while one is 
   const HeldLock one(server, "job", {"--slots", "2"});
   const ProcessResult result = redlock(server, {"--slots", "2", "--status", "job"}).run();
   CHECK_EXIT(result, exit_with(0));
-  CHECK(result.out.starts_with("job: 1 of 2 slots held\n"));
+  CHECK(result.out.starts_with("job: 1 of 2 " + phrase::kSlotsHeld + "\n"));
   const HeldLock two(server, "job", {"--slots", "2"});
   CHECK_EXIT(redlock(server, {"--slots", "2", "--status", "job"}).run(), exit_with(75));
   server.stop();
@@ -174,7 +175,7 @@ TEST_CASE("--break deletes the lock on all servers, which stops the holder and s
     REQUIRE(wait_until([&] { return quorum[0].exists("{lock:job}:waiters"); }));
     const ProcessResult result = redlock(quorum, {"--break", "--yes", "job"}).run();
     CHECK_EXIT(result, exit_with(0));
-    CHECK(result.out.starts_with("job: held by "));
+    CHECK(result.out.starts_with("job: " + phrase::kHeldBy));
     CHECK(result.out.ends_with("job: lock broken\n"));
     CHECK_EXIT(waiter.wait(), exit_with(0));
     CHECK_EXIT(holder.run().wait(), exit_with(122));
@@ -243,7 +244,7 @@ TEST_CASE("the history shows a break that the holder has not noticed") {
                  .run(),
              exit_with(0));
   CHECK(contains(redlock(server, {"--history", "job"}).run().out,
-                 "ok, after the lock was removed with --break by "));
+                 "ok, after the lock was " + phrase::kRemovedWithBreak + " by "));
 }
 
 }  // namespace

@@ -8,6 +8,7 @@
 #include "e2e/virtual_time.h"
 #include "store/keys.h"
 #include "support/cluster.h"
+#include "support/phrases.h"
 #include "support/quorum.h"
 
 TEST_SUITE_BEGIN("unreadable_key");
@@ -74,7 +75,7 @@ void check_listings(
     CHECK(result.termination == exit_with(69));
     for (const char* job : {"a-late", "z-late"}) CHECK(contains(result.out, job));
     for (const Damage& each : damages)
-      CHECK(contains(result.out + result.err, "'" + each.key + "' does not contain a valid"));
+      CHECK(contains(result.out + result.err, "'" + each.key + "' " + phrase::kInvalidValue));
   }
   for (const Damage& each : damages) {
     CAPTURE(each.job);
@@ -91,7 +92,7 @@ void check_listings(
 
   for (const Damage& each : damages) {
     CAPTURE(each.job);
-    const std::string message = "'" + each.key + "' does not contain a valid";
+    const std::string message = "'" + each.key + "' " + phrase::kInvalidValue;
     // --forget deletes a record in any state, but does not touch an unreadable counter or history.
     const Args forget{"--yes", "--forget", each.job};
     if (each.part != "record") CHECK(contains(time.run(forget).err, message));
@@ -148,7 +149,8 @@ TEST_CASE("an oversized archive is named, and --forget deletes it") {
   server.del(store::occurrence_key(LockKey(kJobKey)));
   for (const Launch& launch : {run, redlock(server, {"--once-for", "1", "--status", "job"})}) {
     const ProcessResult result = launch.run();
-    CHECK(contains(result.out + result.err, key + "' does not contain a valid occurrence record"));
+    CHECK(contains(result.out + result.err,
+                   key + "' " + phrase::kInvalidValue + " occurrence record"));
   }
   CHECK_EXIT(redlock(server, {"--yes", "--forget", "job"}).run(), exit_with(0));
   CHECK_EXIT(run.run(), exit_with(0));

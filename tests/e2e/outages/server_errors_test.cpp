@@ -4,6 +4,7 @@
 
 #include "support/fake_redis.h"
 #include "support/lock_run.h"
+#include "support/phrases.h"
 #include "support/requirements.h"
 
 TEST_SUITE_BEGIN("server fault");
@@ -93,7 +94,8 @@ TEST_CASE("a release timeout reports the server and when the lock will expire") 
                        "kill -STOP " + std::to_string(server.pid()) + "; exit 4"})
           .run();
   CHECK_EXIT(result, exit_with(4));
-  CHECK(result.err.find("redlock-run: job: not released: " + server.name() + ": no reply") == 0);
+  CHECK(result.err.find("redlock-run: job: " + phrase::kNotReleased + ": " + server.name() + ": " +
+                        phrase::kNoReply) == 0);
   CHECK(contains(result.err, "the lock expires automatically within 5"));
 }
 
@@ -195,7 +197,7 @@ TEST_CASE("inspection reports a missing password and a wrong database like a run
     CAPTURE(action);
     const ProcessResult denied = redlock({"-r", server.url()}).args(action).run();
     CHECK_EXIT(denied, exit_with(77));
-    CHECK(contains(denied.out + denied.err, "the server requires a password"));
+    CHECK(contains(denied.out + denied.err, "the server " + phrase::kRequiresPassword));
     CHECK_EXIT(redlock({"-r", server.url(":s3cret", "/99")}).args(action).run(), exit_with(78));
   }
 }

@@ -9,6 +9,7 @@
 #include "support/gateway.h"
 #include "support/job_log.h"
 #include "support/lock_run.h"
+#include "support/phrases.h"
 #include "support/proxy.h"
 #include "support/quorum.h"
 #include "support/test_size.h"
@@ -60,7 +61,7 @@ TEST_CASE("each explicit timeout ends the wait for a stalled server, which is na
     const ProcessResult result =
         redlock(server, {"-q", "-E", "0", option, "500ms", "job", "true"}).run();
     CHECK_EXIT(result, exit_with(69));
-    CHECK_MESSAGE(contains(result.err, server.name() + ": no reply"), result.err);
+    CHECK_MESSAGE(contains(result.err, server.name() + ": " + phrase::kNoReply), result.err);
     CHECK(contains(result.err, "may have left a lock"));
     CHECK(result.elapsed < milliseconds(10'000));
   }

@@ -8,6 +8,7 @@
 
 #include "e2e/once_job.h"
 #include "e2e/recipes_zone.h"
+#include "support/phrases.h"
 #include "support/quorum.h"
 #include "support/sentinel_group.h"
 
@@ -41,7 +42,7 @@ class Fleet {
   void wait_for_message(const std::string& text) {
     Run& verbose = runs_.back();
     verbose.run_until([&] { return contains(verbose.err(), text); });
-    CHECK(contains(verbose.err(), "waiting up to "));
+    CHECK(contains(verbose.err(), phrase::kWaitingUpTo));
   }
 
   void check_one_silent_start() {
@@ -122,8 +123,8 @@ TEST_CASE("--connect-timeout covers a refused connection for any run") {
   CHECK_EXIT(late.wait(), killed_by(SIGTERM));
   server.restart();
   CHECK_EXIT(plain.wait(), exit_with(0));
-  CHECK(plain.err() == "redlock-run: job: waiting up to 1m00s for the server: " + server.name() +
-                           ": connection refused\n");
+  CHECK(plain.err() == "redlock-run: job: " + phrase::kWaitingUpTo +
+                           "1m00s for the server: " + server.name() + ": connection refused\n");
 }
 
 TEST_CASE("the wait for the servers ends at --max-delay with an error") {

@@ -12,6 +12,7 @@
 
 #include "support/hung_mount.h"
 #include "support/lock_run.h"
+#include "support/phrases.h"
 #include "support/process.h"
 #include "support/quorum.h"
 #include "support/requirements.h"
@@ -144,13 +145,13 @@ TEST_CASE("the monitors report a new job that no host can execute") {
     for (const char* const name : {"new", "new", "converted"})
       run({"--schedule", daily, name, "./missing"}, 127);
     const std::string within = run({"-q", "--history", "--within", "1h"}, 1);
-    CHECK(contains(within, "new: no success recorded"));
-    CHECK(contains(within, "plain: no success recorded"));
+    CHECK(contains(within, "new: " + phrase::kNoSuccessRecorded));
+    CHECK(contains(within, "plain: " + phrase::kNoSuccessRecorded));
     // The success of "converted" has preceded its failure, and so does not clear it.
     const std::string overdue = run({"-q", "--history", "--overdue", "1h"}, 1);
     CHECK(std::ranges::count(overdue, '\n') == 2);
     for (const std::string name : {"new", "converted"}) {
-      CHECK(contains(overdue, name + ": overdue by "));
+      CHECK(contains(overdue, name + ": " + phrase::kOverdueBy));
       CHECK(run({"--schedule", daily, name, "echo", "ran"}, 0) == "ran\n");
     }
     run({"--history", "--overdue", "1h"}, 0);
@@ -217,7 +218,7 @@ TEST_CASE("a done occurrence exits with 0 on a host that cannot execute COMMAND"
     quorum.each(1, servers, [](RedisServer& server) { server.command({"FLUSHALL"}); });
     const auto fence = quorum.values(kJobFence);
     const std::string err = check_reported_exit(launch("done", "./missing"), "already_done", 0);
-    CHECK_SAFETY(contains(err, "already done: occurrence 'done' ran on "));
+    CHECK_SAFETY(contains(err, phrase::kAlreadyDone + ": occurrence 'done' ran on "));
     CHECK(contains(err, "cannot run './missing'"));
     CHECK(launch("done", "./missing").env("REDLOCK_RUN_QUIET", "1").run().err == "");
     check_reported_exit(launch("failed", "./missing"), "not_started", 127);
@@ -288,7 +289,7 @@ TEST_CASE("-q prints a report file that cannot be written") {
   for (const char* const option : {"--result-file", "--metrics-file"}) {
     const ProcessResult result = redlock(server, {"-q", option, "/no/such", "job", "true"}).run();
     CHECK_EXIT(result, exit_with(0));
-    CHECK(contains(result.err, "cannot write /no/such"));
+    CHECK(contains(result.err, phrase::kCannotWrite + "/no/such"));
   }
 }
 
@@ -302,7 +303,7 @@ TEST_CASE("-q prints an unknown variable, a missing NAME and an overridden sched
   const Launch quiet = redlock(server, {"-q"});
   for (const auto& args : {std::vector<std::string>{"job", "true"}, {"--pause", "1s", "other"}}) {
     CHECK(contains(output_of(Launch(quiet).args(args).env("REDLOCK_RUN_PREFX", "a")),
-                   "did you mean REDLOCK_RUN_PREFIX?"));
+                   phrase::kDidYouMean + "REDLOCK_RUN_PREFIX?"));
   }
   CHECK(contains(output_of(Launch(quiet).args({"--", "nice", "/bin/true"})), "is NAME missing"));
   CHECK(output_of(Launch(quiet).args({"nice", "--", "/bin/true"})) == "");

@@ -5,6 +5,7 @@
 #include <regex>
 
 #include "support/lock_run.h"
+#include "support/phrases.h"
 #include "support/process.h"
 #include "support/requirements.h"
 
@@ -205,14 +206,14 @@ TEST_CASE("an unknown variable causes a warning, and an empty REDLOCK_RUN_REDIS 
   const ProcessResult misspelt =
       redlock(server, {"job", "true"}).env("REDLOCK_RUN_TLL", "5s").run();
   CHECK_EXIT(misspelt, exit_with(0));
-  CHECK(contains(misspelt.err, "REDLOCK_RUN_TLL: unknown variable"));
+  CHECK(contains(misspelt.err, "REDLOCK_RUN_TLL: " + phrase::kUnknownVariable));
   // Version 1.0.0 lacks these options, and runs the job despite their variables.
   for (const std::string name : {"REDLOCK_RUN_MAX_DELAY", "REDLOCK_RUN_OVERDUE"}) {
     const ProcessResult result =
         redlock(server, {"-q", "job", "sh", "-c", "exit 3"}).env(name, "300").run();
     CHECK_EXIT(result, exit_with(3));
-    CHECK(contains(result.err,
-                   name + ": unknown variable, ignored; this option is valid only on the"));
+    CHECK(contains(result.err, name + ": " + phrase::kUnknownVariable +
+                                   ", ignored; this option is valid only on the"));
   }
   const ProcessResult known = redlock(server, {"job", "true"})
                                   .env("REDLOCK_RUN_KILL_AFTER", "1s")

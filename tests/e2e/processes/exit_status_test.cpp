@@ -5,6 +5,7 @@
 #include <filesystem>
 
 #include "support/lock_run.h"
+#include "support/phrases.h"
 
 TEST_SUITE_BEGIN("exit");
 
@@ -29,7 +30,7 @@ void check_scripts(const std::vector<std::pair<std::string, std::string>>& expec
       const bool is_reported =
           !result.termination.starts_with("exit") && result.termination != killed_by(SIGPIPE);
       CHECK(std::ranges::count(result.err, '\n') == (is_reported ? 1 : 0));
-      CHECK(contains(result.err, "COMMAND was terminated by SIG") == is_reported);
+      CHECK(contains(result.err, "COMMAND was " + phrase::kTerminatedBy + "SIG") == is_reported);
       CHECK(!result.dumped_core);
     }
   }

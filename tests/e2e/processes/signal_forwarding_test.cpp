@@ -8,6 +8,7 @@
 #include "os/signals.h"
 #include "support/job_log.h"
 #include "support/lock_run.h"
+#include "support/phrases.h"
 #include "support/process.h"
 
 TEST_SUITE_BEGIN("signal");
@@ -106,7 +107,7 @@ TEST_CASE("if a signal kills COMMAND, the runner releases the lock and re-raises
     REQUIRE(wait_until([&dir] { return exists(dir.file("in")); }));
     run.signal(number);
     CHECK_EXIT(run.wait(), killed_by(number));
-    CHECK(run.err() == "redlock-run: job: COMMAND was terminated by a forwarded " +
+    CHECK(run.err() == "redlock-run: job: COMMAND was " + phrase::kTerminatedBy + "a forwarded " +
                            os::signal_name(number) + "\n");
     CHECK(only_records_left(server));
   }

@@ -8,6 +8,7 @@
 #include <sstream>
 
 #include "support/lock_run.h"
+#include "support/phrases.h"
 #include "support/process.h"
 #include "support/strace.h"
 #include "support/terminal.h"
@@ -170,7 +171,7 @@ TEST_CASE("KILL at any startup system call leaves no process, and an unfinished 
     // The lease may not have expired yet.
     const ProcessResult listing = redlock(server, {"--history", "job" + std::to_string(i)}).run();
     const bool unfinished =
-        contains(listing.out, "no end recorded") || contains(listing.out, "running");
+        contains(listing.out, phrase::kNoEndRecorded) || contains(listing.out, "running");
     CHECK_MESSAGE(unfinished, listing.out);
   }
 }
@@ -283,7 +284,7 @@ TEST_CASE("a COMMAND that immediately signals its process group affects neither 
   };
   Run killed = run("kill -KILL 0");
   CHECK_EXIT(killed.wait(), killed_by(SIGKILL));
-  CHECK(killed.err() == "redlock-run: job: COMMAND was terminated by SIGKILL\n");
+  CHECK(killed.err() == "redlock-run: job: COMMAND was " + phrase::kTerminatedBy + "SIGKILL\n");
   Run stopped = run("kill -STOP 0; exit 3");
   const pid_t command = stopped.command();
   // Send CONT repeatedly, because /proc does not show when a traced process is stopped.

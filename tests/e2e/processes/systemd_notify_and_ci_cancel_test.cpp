@@ -13,6 +13,7 @@
 #include "support/job_log.h"
 #include "support/lock_run.h"
 #include "support/notify_stub.h"
+#include "support/phrases.h"
 #include "support/process.h"
 #include "support/temp_dir.h"
 
@@ -222,7 +223,7 @@ TEST_CASE("all journal messages have a priority prefix, and COMMAND's output is 
   CHECK(!contains(usage.err, "redlock-run: "));
   server.command({"SET", kJobKey, "another", "PX", "60000"});
   const ProcessResult held = redlock(server, {"job", "true"}).under(prefix).run();
-  CHECK(held.err.starts_with("<4>job: held by "));
+  CHECK(held.err.starts_with("<4>job: " + phrase::kHeldBy));
   server.del(kJobKey);
   const ProcessResult ran =
       redlock(server, {"-v", "job", "sh", "-c", "echo its own >&2"}).under(prefix).run();

@@ -5,6 +5,7 @@
 #include <fstream>
 
 #include "support/job_log.h"
+#include "support/phrases.h"
 #include "support/process.h"
 #include "support/shell_session.h"
 
@@ -155,11 +156,11 @@ TEST_CASE("the progress line appears only while waiting in the foreground on a c
     return terminal.shown();
   };
   CHECK(shown_by("xterm", true).empty());
-  CHECK(contains(shown_by("xterm", false), "waiting for 1"));
+  CHECK(contains(shown_by("xterm", false), phrase::kWaitingFor + "1"));
   CHECK(!contains(shown_by("dumb", false), "\x1b"));
   ShellSession user(lock_prefix(server, {"-w", "2s"}));
   user.run_line("$L true & wait $!", 75);
-  CHECK(!user.output_contains("waiting for"));
+  CHECK(!user.output_contains(phrase::kWaitingFor));
 }
 
 TEST_CASE("a lost lease is reported after a full-screen program has left the alternate screen") {
@@ -171,7 +172,7 @@ TEST_CASE("a lost lease is reported after a full-screen program has left the alt
   user.wait_for([&] { return server.exists(kJobKey); });
   server.del(kJobKey);
   user.expect_output("\x1b[?1049l");
-  user.expect_output("lease lost");
+  user.expect_output(phrase::kLeaseLost);
   user.expect_prompt(122);
 }
 

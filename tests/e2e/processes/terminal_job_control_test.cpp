@@ -3,6 +3,7 @@
 #include <signal.h>
 
 #include "support/job_log.h"
+#include "support/phrases.h"
 #include "support/process.h"
 #include "support/shell_session.h"
 
@@ -171,7 +172,7 @@ TEST_CASE("a job suspended beyond its lease is killed before another starts, and
     user.run_line("jobs");
     CHECK(user.output_contains("Stopped"));
     user.enter("fg");
-    user.expect_output("redlock-run: job: lease lost");
+    user.expect_output("redlock-run: job: " + phrase::kLeaseLost);
     user.expect_prompt(122);
     user.append_to_transcript(user.terminal().modes());
     user.run_line("jobs");

@@ -11,6 +11,7 @@
 #include "support/hung_mount.h"
 #include "support/job_log.h"
 #include "support/lock_run.h"
+#include "support/phrases.h"
 #include "support/process.h"
 #include "support/requirements.h"
 #include "support/wait.h"
@@ -57,7 +58,7 @@ struct StuckJob {
     CHECK(process_stat(command)->state == 'D');
     CHECK(contains(result.err, "pid " + std::to_string(command) + " (probe, uninterruptible)"));
     CHECK(contains(result.err, "could not kill"));
-    CHECK(contains(result.err, "not released"));
+    CHECK(contains(result.err, phrase::kNotReleased));
     const ProcessResult history = redlock(server, {"--history", "job"}).run();
     CHECK_MESSAGE(contains(history.out, "some processes could not be killed"), history.out);
     CHECK(!is_running(unblocked_child(command)));

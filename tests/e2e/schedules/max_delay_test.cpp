@@ -10,6 +10,7 @@
 #include "e2e/once_job.h"
 #include "e2e/virtual_time.h"
 #include "support/cluster.h"
+#include "support/phrases.h"
 #include "support/proxy.h"
 #include "support/quorum.h"
 #include "support/sentinel_group.h"
@@ -22,8 +23,6 @@ namespace {
 
 using Args = OnceJob::Args;
 using Json = nlohmann::json;
-
-constexpr const char* kReport = "did not start within";
 
 /// Two to three hours ago, so that the occurrence does not change during a test.
 std::time_t due() {
@@ -68,7 +67,8 @@ Json history(const OnceJob& job) {
 void check_dropped_once(const OnceJob& job) {
   const ProcessResult first = cron(job, limit("1h")).run();
   CHECK_EXIT(first, exit_with(75));
-  CHECK(contains(first.err, "was skipped: it did not start within 1h00m (--max-delay)"));
+  CHECK(contains(first.err, phrase::kWasSkipped + ": it " + phrase::kDidNotStartWithin +
+                                "1h00m (--max-delay)"));
   check_silent(cron(job, limit("1h")), 75);
   check_silent(cron(job, limit("1h", {"-E", "0", "-w", "inf", "--on-error", "run"})), 0);
   CHECK(job.starts() == "");
@@ -130,7 +130,8 @@ TEST_CASE("each dropped occurrence is listed, but only one in twelve hours is re
     const ProcessResult late =
         time.run({"-q", "--schedule", "@hourly", "--max-delay", "1m", "job", "true"});
     CHECK_EXIT(late, exit_with(75));
-    CHECK((hour == 0 || hour == 13 ? contains(late.err, kReport) : late.err.empty()));
+    CHECK((hour == 0 || hour == 13 ? contains(late.err, phrase::kDidNotStartWithin)
+                                   : late.err.empty()));
   }
   CHECK(time.history("job")["skipped"].size() == 5);
 }
@@ -170,7 +171,7 @@ TEST_CASE("a waiter does not retry a failed attempt too late") {
     job.finish();
     CHECK_EXIT(first.wait(), exit_with(75));
     CHECK_EXIT(second.wait(), exit_with(75));
-    CHECK(contains(first.err() + second.err(), "attempt 2 did not start within"));
+    CHECK(contains(first.err() + second.err(), "attempt 2 " + phrase::kDidNotStartWithin));
     CHECK(first.err().empty() != second.err().empty());
     CHECK(job.starts() == starts);
   }
@@ -185,7 +186,7 @@ TEST_CASE("a wait for other work ends with --max-delay, and later runs repeat no
     const ProcessResult waiter = cron(job, limit(ending_in(2), {"-w", "inf"})).run();
     CHECK_EXIT(waiter, exit_with(75));
     CHECK(contains(waiter.err,
-                   "the lock is taken by other work (use a longer --max-delay or --max-run"));
+                   phrase::kTakenByOtherWork + " (use a longer --max-delay or --max-run"));
     job.finish();
     CHECK_EXIT(other.wait(), exit_with(0));
     check_silent(cron(job, limit("1h")), 75);
@@ -200,7 +201,7 @@ TEST_CASE("a run that begins late does not blame the holder") {
   const Run other = job.hold({});
   const ProcessResult late = cron(job, limit("1h", {"-w", "inf"})).run();
   CHECK_EXIT(late, exit_with(75));
-  CHECK(contains(late.err, kReport));
+  CHECK(contains(late.err, phrase::kDidNotStartWithin));
   CHECK_FALSE(contains(late.err, "other work"));
 }
 
@@ -223,7 +224,7 @@ TEST_CASE("a lock that is granted too late is released, and its start does not c
   std::this_thread::sleep_for(std::chrono::seconds(2));
   proxy.pass();
   CHECK_EXIT(run.wait(), exit_with(75));
-  CHECK(contains(run.err(), "it did not start within"));
+  CHECK(contains(run.err(), "it " + phrase::kDidNotStartWithin));
   CHECK(job.starts() == "");
   CHECK(history(job)["runs"].empty());
   check_silent(cron(job, limit("4h")), 0);
@@ -237,7 +238,7 @@ TEST_CASE("COMMAND does not start if the run becomes late between the grant and 
                                             {"-e", "inject=socketpair:delay_enter=3000000"})
                                    .run();
   CHECK_EXIT(result, exit_with(75));
-  CHECK(contains(result.err, "it did not start within"));
+  CHECK(contains(result.err, "it " + phrase::kDidNotStartWithin));
   CHECK(job.starts() == "");
   CHECK(history(job)["runs"].empty());
   check_silent(cron(job, limit("4h")), 0);

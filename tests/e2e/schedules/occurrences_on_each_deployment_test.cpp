@@ -7,6 +7,7 @@
 #include "e2e/once_job.h"
 #include "support/cluster.h"
 #include "support/gateway.h"
+#include "support/phrases.h"
 #include "support/proxy.h"
 #include "support/quorum.h"
 #include "support/sentinel_group.h"
@@ -46,7 +47,7 @@ TEST_CASE("a missing password is reported for an occurrence") {
   const RedisServer server({.password = "secret"});
   const ProcessResult result = OnceJob(server).run("x");
   CHECK_EXIT(result, exit_with(77));
-  CHECK(contains(result.err, "requires a password"));
+  CHECK(contains(result.err, phrase::kRequiresPassword));
 }
 
 TEST_CASE("the record works behind proxies that hash the last braces or reject PUBLISH") {
@@ -71,7 +72,7 @@ TEST_CASE("an unreadable record is left unchanged, and --on-error applies") {
     server.command(damage);
     const ProcessResult result = job.run("x");
     CHECK_EXIT(result, exit_with(69));
-    CHECK(contains(result.err, kJobRecord + "' does not contain a valid occurrence record"));
+    CHECK(contains(result.err, kJobRecord + "' " + phrase::kInvalidValue + " occurrence record"));
     CHECK_EXIT(job.launch({"--on-error", "skip", "--once-for", "x"}).run(), exit_with(75));
     CHECK(job.starts() == "");
     CHECK(contains(job.launch({"-q", "--on-error", "run", "--once-for", "x"}).run().err,

@@ -11,6 +11,7 @@
 #include "store/keys.h"
 #include "store/lease_scripts.h"
 #include "store/token.h"
+#include "support/phrases.h"
 #include "support/quorum.h"
 
 TEST_SUITE_BEGIN("archive");
@@ -83,7 +84,8 @@ TEST_CASE("10,000 IDs stay done for runs and for --status, until --forget") {
   CHECK(server.get(kJobRecord).value().size() < 8'000);
 
   server.reset_counters();
-  CHECK(contains(job.run("tenant-0").err, "already done: occurrence 'tenant-0' ran on web1"));
+  CHECK(contains(job.run("tenant-0").err,
+                 phrase::kAlreadyDone + ": occurrence 'tenant-0' ran on web1"));
   CHECK_EXIT(job.launch({"--attempts", "1", "--once-for", "failed"}).run(), exit_with(75));
   CHECK_EXIT(job.run("new"), exit_with(0));
   CHECK(server.script_calls() == 4);
@@ -171,7 +173,7 @@ TEST_CASE("an ACL that lists individual keys keeps 128 IDs, and reports when tha
   const OnceJob job({"-r", server.url("cron:secret")});
   for (int i = 0; i < 128; ++i)
     CHECK(job.launch({"-q", "--once-for", std::to_string(i)}).run().err == "");
-  CHECK(contains(job.run("0").err, "already done"));
+  CHECK(contains(job.run("0").err, phrase::kAlreadyDone));
   CHECK(
       contains(job.launch({"-q", "--once-for", "new"}).run().err, "'0' was deleted to make room"));
   CHECK(contains(job.manage({"--history"}).out, "new"));
@@ -184,7 +186,7 @@ TEST_CASE("an archive that contains other data is named, and left unchanged") {
   server.set(key, "text");
   const ProcessResult result = OnceJob(server).run("x");
   CHECK_EXIT(result, exit_with(69));
-  CHECK(contains(result.err, key + "' does not contain a valid occurrence record"));
+  CHECK(contains(result.err, key + "' " + phrase::kInvalidValue + " occurrence record"));
   CHECK(server.keys() == std::vector{key});
 }
 

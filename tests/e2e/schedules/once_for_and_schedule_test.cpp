@@ -9,6 +9,7 @@
 
 #include "e2e/once_job.h"
 #include "store/keys.h"
+#include "support/phrases.h"
 #include "support/quorum.h"
 
 TEST_SUITE_BEGIN("once");
@@ -38,7 +39,7 @@ TEST_CASE("an occurrence is retried until it succeeds, and then skipped") {
     Run other = job.hold({"--once-for", "y"});
     const ProcessResult skipped = job.run("x");
     CHECK_EXIT(skipped, exit_with(0));
-    CHECK(contains(skipped.err, "already done: occurrence 'x' ran on "));
+    CHECK(contains(skipped.err, phrase::kAlreadyDone + ": occurrence 'x' ran on "));
     CHECK_EXIT(job.run("y"), exit_with(75));
     CHECK_EXIT(job.run("z"), exit_with(75));
     job.finish();
@@ -99,7 +100,7 @@ TEST_CASE("twelve hosts start a failing job only --attempts times") {
       if (host.wait().termination == exit_with(4)) continue;
       CHECK_EXIT(host.wait(), exit_with(9));
       CHECK(contains(host.err(), "no attempts left for occurrence 'x': attempt 3 started on "));
-      CHECK(contains(host.err(), "exited with status 4; to retry, use --attempts 4"));
+      CHECK(contains(host.err(), phrase::kExitedWithStatus + "4; to retry, use --attempts 4"));
     }
     CHECK(job.starts() == "x;x;x;");
     CHECK_EXIT(job.launch({"--attempts", "4", "--once-for", "x"}).run(), exit_with(0));
@@ -121,7 +122,7 @@ TEST_CASE("a dead holder counts as an attempt, and one waiter takes over if any 
       int reports = 0;
       for (Run& waiter : waiters) {
         CHECK_EXIT(waiter.wait(), exit_with(retries ? 0 : 75));
-        if (contains(waiter.err(), "recorded no result")) ++reports;
+        if (contains(waiter.err(), phrase::kRecordedNoResult)) ++reports;
       }
       CHECK(reports == 1);
       CHECK(job.starts() == (retries ? "x;x;" : "x;"));
@@ -151,7 +152,7 @@ TEST_CASE("--schedule allows one attempt for the latest scheduled time") {
   CHECK_EXIT(job.launch(options, "kill -9 $$").run(), killed_by(SIGKILL));
   const ProcessResult refused = job.launch(options).run();
   CHECK_EXIT(refused, exit_with(75));
-  CHECK(contains(refused.err, "was terminated by SIGKILL"));
+  CHECK(contains(refused.err, "was " + phrase::kTerminatedBy + "SIGKILL"));
   CHECK(job.starts().substr(4) == "-02-29T02:30;");
 }
 
@@ -175,7 +176,7 @@ TEST_CASE("endless retries neither grow the record nor displace other occurrence
   for (int i = 0; i < 110; ++i) job.run("y", "false");
   CHECK(std::ranges::count(server.get(kJobRecord).value_or(""), '@') == 104);  // 2 are marks
   CHECK_EXIT(job.launch({"--attempts", "100", "--once-for", "y"}).run(), exit_with(75));
-  CHECK(contains(job.run("x").err, "already done"));
+  CHECK(contains(job.run("x").err, phrase::kAlreadyDone));
 }
 
 TEST_CASE("IDs are compared byte for byte") {

@@ -8,6 +8,7 @@
 
 #include "e2e/once_job.h"
 #include "e2e/virtual_time.h"
+#include "support/phrases.h"
 #include "support/quorum.h"
 
 TEST_SUITE_BEGIN("schedule_conflict");
@@ -104,7 +105,7 @@ TEST_CASE("an occurrence that a wrong clock has done early is reported when it i
   std::string record = server.get(kJobRecord).value();
   record.replace(record.find("offset=0"), 8, "offset=86400");
   server.set(kJobRecord, record);
-  CHECK(contains(cron(job, daily()).run().err, "was skipped: it was done too early"));
+  CHECK(contains(cron(job, daily()).run().err, phrase::kWasSkipped + ": it was done too early"));
   CHECK(cron(job, daily()).run().err == "");
   CHECK(skipped(job)[0]["reason"] == "wrong_clock");
 }
@@ -131,7 +132,7 @@ TEST_CASE("a start for which only one day field matches is reported, unless the 
   CHECK(output_on(0) == "");
   CHECK(output_on(1) == "");
   const std::string skipped = output_on(2);
-  CHECK(contains(skipped, "was skipped, because it is not a time of"));
+  CHECK(contains(skipped, phrase::kWasSkipped + ", because it is not a time of"));
   CHECK(contains(skipped, report));
   CHECK(output_on(4, {"--max-delay", "inf"}) == "");
   CHECK(contains(output_on(6, {"--attempts", "2", "-w", "2h"}), report));

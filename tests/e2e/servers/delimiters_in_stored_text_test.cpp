@@ -7,6 +7,7 @@
 
 #include "e2e/once_job.h"
 #include "e2e/virtual_time.h"
+#include "support/phrases.h"
 
 TEST_SUITE_BEGIN("stored_text");
 
@@ -39,7 +40,7 @@ TEST_CASE("a job is monitored and its repeated starts are reported, whatever the
       time.advance_to(VirtualTime::kHour * 12 * half_day);
       errors += time.run(run).err;
     }
-    CHECK(contains(errors, "repeated start skipped"));
+    CHECK(contains(errors, phrase::kRepeatedStartSkipped));
     CHECK(time.monitor() == exit_with(0));
     const Json runs = time.history("job")["runs"];
     REQUIRE(runs.size() == 2);

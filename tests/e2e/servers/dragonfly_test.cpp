@@ -8,6 +8,7 @@
 
 #include "e2e/once_job.h"
 #include "support/gateway.h"
+#include "support/phrases.h"
 #include "support/text.h"
 
 TEST_SUITE_BEGIN("compatible_servers");
@@ -144,7 +145,7 @@ TEST_CASE("a full Dragonfly releases the lock, and the run reports its unrecorde
   CHECK_EXIT(run.wait(), exit_with(0));
   CHECK_MESSAGE(contains(run.err(), "cannot record the success of occurrence 'a'"), run.err());
   CHECK_MESSAGE(contains(run.err(), ": ERR Out of memory (increase"), run.err());
-  CHECK_MESSAGE(!contains(run.err(), "not released"), run.err());
+  CHECK_MESSAGE(!contains(run.err(), phrase::kNotReleased), run.err());
 
   const ProcessResult next = job.launch({"--once-for", "b", "--connect-timeout", "200ms"}).run();
   CHECK_EXIT(next, exit_with(69));

@@ -5,6 +5,7 @@
 
 #include "support/job_log.h"
 #include "support/lock_run.h"
+#include "support/phrases.h"
 #include "support/proxy.h"
 #include "support/quorum.h"
 #include "support/quorum_job.h"
@@ -76,7 +77,7 @@ TEST_CASE("if a majority is down, the run exits 69 in bounded time and lists eac
   CHECK(result.elapsed < milliseconds(6'000));
   for (std::size_t i = 0; i < 3; ++i) CHECK(contains(result.err, quorum[i].name()));
   CHECK(contains(result.err, "refused"));
-  CHECK(contains(result.err, "no reply"));
+  CHECK(contains(result.err, phrase::kNoReply));
   quorum[2].resume();
   CHECK(wait_until([&quorum] { return quorum[2].other_clients() == 0; }));
   quorum.each(2, 5, [](RedisServer& server) { CHECK(only_records_left(server)); });

@@ -8,6 +8,7 @@
 
 #include "cli/options.h"
 #include "cli/presets.h"
+#include "support/phrases.h"
 #include "support/temp_dir.h"
 #include "support/text.h"
 #include "unit/cli/option_driver.h"
@@ -84,7 +85,7 @@ TEST_CASE_FIXTURE(Fixture, "an invalid file is reported with the cause") {
   CHECK(usage_error("ttl = 5s\nresult-file = /a  # ours\n")
             .starts_with(path + ":2: result-file: '#' may be part of the path"));
   CHECK(usage_error("config = x\n").ends_with("a configuration file cannot include another"));
-  CHECK(usage_error("timeout = 5\n").ends_with("did you mean wait?"));
+  CHECK(usage_error("timeout = 5\n").ends_with(phrase::kDidYouMean + "wait?"));
   CHECK(usage_error("host = x\n").find("REDLOCK_RUN_REDIS") != std::string::npos);
 }
 
@@ -139,7 +140,8 @@ TEST_CASE_FIXTURE(Fixture, "the command line overrides the environment, which ov
 TEST_CASE_FIXTURE(Fixture, "an error in the file has status 78 and names the file and line") {
   const std::string path = dir.file("redlock-run.conf");
   CHECK(usage_error("\nttl = soon\n").starts_with(path + ":2: ttl: invalid duration ("));
-  CHECK(usage_error("ttll = 5\n") == path + ":1: unknown configuration key; did you mean ttl?");
+  CHECK(usage_error("ttll = 5\n") ==
+        path + ":1: unknown configuration key; " + phrase::kDidYouMean + "ttl?");
   CHECK(usage_error("ttl 5\n") == path + ":1: syntax error; expected key = value");
   CHECK(usage_error("redis = localhost\n").starts_with(path + ":1: redis: "));
   CHECK(usage_error("prefix = \"app:\"\n").find("without quotes") != std::string::npos);

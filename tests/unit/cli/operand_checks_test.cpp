@@ -8,6 +8,7 @@
 
 #include "cli/option_table.h"
 #include "cli/presets.h"
+#include "support/phrases.h"
 #include "support/temp_dir.h"
 #include "support/text.h"
 #include "unit/cli/option_driver.h"
@@ -38,7 +39,7 @@ TEST_CASE("every action without its dashes gets a hint and remains a valid NAME"
   for (const Option& option : all_options()) {
     if (!option.has(kAction)) continue;
     const std::string name = option.key();
-    const std::string hint = "did you mean " + option.name();
+    const std::string hint = phrase::kDidYouMean + option.name();
     check_error_hint({name}, hint);
     check_error_hint({name, "--json"}, hint);
     check_error_hint({name, "no-such-program", "--json"}, hint);

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "cli/options.h"
+#include "support/phrases.h"
 #include "support/text.h"
 #include "unit/cli/option_driver.h"
 
@@ -121,10 +122,10 @@ TEST_CASE("an unknown option is reported as typed, without its value") {
 }
 
 TEST_CASE("a similar option is suggested for a typo") {
-  CHECK(contains(option_error({"--tll", "5"}).message, "did you mean --ttl?"));
-  CHECK(contains(option_error({"--wiat=5"}).message, "did you mean --wait?"));
-  CHECK(contains(option_error({"--maxrun", "5"}).message, "did you mean --max-run?"));
-  CHECK(!contains(option_error({"--frobnicate"}).message, "did you mean"));
+  CHECK(contains(option_error({"--tll", "5"}).message, phrase::kDidYouMean + "--ttl?"));
+  CHECK(contains(option_error({"--wiat=5"}).message, phrase::kDidYouMean + "--wait?"));
+  CHECK(contains(option_error({"--maxrun", "5"}).message, phrase::kDidYouMean + "--max-run?"));
+  CHECK(!contains(option_error({"--frobnicate"}).message, phrase::kDidYouMean));
 }
 
 TEST_CASE("the equivalent is suggested for an option of another Redis client") {

@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "e2e/compatibility/differential/comparison.h"
+#include "support/phrases.h"
 
 namespace redlock::test::differential {
 
@@ -56,7 +57,7 @@ inline std::vector<Intended> intended_since_110() {
        "a repeated start is reported",
        [](Comparison& c) {
          if (c.previous != nullptr && c.previous->has("--schedule"))
-           c.allow_new_error("repeated start skipped");
+           c.allow_new_error(phrase::kRepeatedStartSkipped);
        },
        {.oldest = k100, .steps = {daily, daily, hourly, hourly}}},
 
@@ -131,7 +132,7 @@ inline std::vector<Intended> intended_since_110() {
        k110,
        "as in 1.0.0, SIGPIPE is not reported for a run without an occurrence",
        [](Comparison& c) {
-         if (!c.step.has_occurrence()) c.allow_removed_error("terminated by SIGPIPE");
+         if (!c.step.has_occurrence()) c.allow_removed_error(phrase::kTerminatedBy + "SIGPIPE");
        },
        {.steps = {{{{"--quiet"}}, "job", {"./job", "kill -PIPE $$"}}}}},
 
@@ -269,7 +270,7 @@ inline std::vector<Intended> intended_for_pauses() {
                                  c.step.has("--prefix") ||
                                  (c.previous != nullptr && c.previous->has("--forget"));
          if (is_unknown && c.step.has_any({"--pause", "--resume", "--break", "--forget"}))
-           c.allow_new_error("no job has this name");
+           c.allow_new_error(phrase::kNoSuchJob);
        },
        {.steps = {{{{"--quiet"}, {"--break"}, {"--yes"}}, "job"}}}},
 
@@ -290,7 +291,7 @@ inline std::vector<Intended> intended_for_pauses() {
        [](Comparison& c) {
          if (c.step.is_run() && !c.now.ran && c.step.has_any({"--wait", "--once-for"}) &&
              !c.step.has("--schedule"))
-           c.allow_new_error("paused by ");
+           c.allow_new_error(phrase::kPausedBy);
        },
        {.oldest = k100,
         .jobs = {{"job", Past::paused, k100}},
@@ -326,7 +327,7 @@ inline std::vector<Intended> intended_for_pauses() {
            return member.first.ends_with("/overdue") && member.second == "true";
          };
          if (std::ranges::any_of(c.scenario.jobs, &Job::is_behind) &&
-             (any_contains(c.now.output, "overdue by ") ||
+             (any_contains(c.now.output, phrase::kOverdueBy) ||
               std::ranges::any_of(c.now.members, is_overdue)))
            c.allow_anything();
        },
@@ -413,8 +414,8 @@ inline std::vector<Intended> intended_since_100() {
        k100,
        "-q no longer hides a signal, except SIGPIPE without an occurrence",
        [](Comparison& c) {
-         c.allow_new_error("terminated by SIGTERM");
-         if (c.step.has_occurrence()) c.allow_new_error("terminated by SIGPIPE");
+         c.allow_new_error(phrase::kTerminatedBy + "SIGTERM");
+         if (c.step.has_occurrence()) c.allow_new_error(phrase::kTerminatedBy + "SIGPIPE");
        },
        {.steps = {{{{"--quiet"}}, "job", {"./job", "kill $$"}}}}},
 
@@ -431,7 +432,7 @@ inline std::vector<Intended> intended_since_100() {
        "-q no longer hides an unknown variable",
        [](Comparison& c) {
          if (c.step.has_variable({"--tll", "--timeout", "--max-delay", "--overdue"}))
-           c.allow_new_error("unknown variable");
+           c.allow_new_error(phrase::kUnknownVariable);
        },
        {.steps = {{{{"--quiet"}, {"--tll", "1m", Form::variable}}, "job", {"./job"}}}}},
 
@@ -451,7 +452,7 @@ inline std::vector<Intended> intended_since_100() {
        "a run reports that the previous one has died",
        [](Comparison& c) {
          const Job* job = c.scenario.job(c.step.name);
-         if (job != nullptr && job->has_died()) c.allow_new_error("recorded no result");
+         if (job != nullptr && job->has_died()) c.allow_new_error(phrase::kRecordedNoResult);
        },
        {.oldest = k010b,
         .jobs = {{"job", Past::held, k100, 3}},
@@ -461,7 +462,7 @@ inline std::vector<Intended> intended_since_100() {
        k100,
        "a skipped occurrence is reported once, and listed in the history",
        [](Comparison& c) {
-         if (c.step.has_occurrence() && !c.now.ran) c.allow_new_error("was skipped: ");
+         if (c.step.has_occurrence() && !c.now.ran) c.allow_new_error(phrase::kWasSkipped + ": ");
          if (c.previous == nullptr || !c.previous->has_occurrence()) return;
          if (c.step.has_occurrence()) c.allow_removed_error("has no TTL");
          // The new row can also add a heading or a column.
@@ -478,8 +479,8 @@ inline std::vector<Intended> intended_since_100() {
          if (c.previous == nullptr || !c.previous->has("--schedule")) return;
          for (const char* phrase : {"schedule '", "; due now", "missed ", "due time unknown: "})
            c.allow_new_lines(phrase);
-         for (const char* phrase : {"; overdue by ", "; due time unknown"})
-           c.allow_new_ending(phrase);
+         c.allow_new_ending("; " + phrase::kOverdueBy);
+         c.allow_new_ending("; due time unknown");
        },
        {.oldest = k100,
         .steps = {{{{"--schedule", daily_schedule()}}, "job", {"./job"}},
@@ -667,7 +668,7 @@ inline std::vector<Intended> intended_since_010() {
        "--status shows the last run and the last failure",
        [](Comparison& c) {
          if (!c.step.has("--status")) return;
-         c.allow_new_lines(": last run ");
+         c.allow_new_lines(": " + phrase::kLastRun);
          c.allow_new_lines(": last failure ");
        },
        {.steps = {{{}, "job", {"./job"}}, {{{"--status"}}, "job"}}}},
