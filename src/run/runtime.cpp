@@ -307,7 +307,7 @@ void Runtime::check_quota() {
   if (!share || *share > kLowCpuQuota) return;
   const Duration margin =
       Duration::milliseconds(std::llround(static_cast<double>(kKillWorkMs) / *share));
-  if (config_.lock.timing.kill_margin < margin) logger_->on_cpu_quota(*share, margin);
+  if (config_.lock.timing.kill_margin < margin) logger_->command().on_cpu_quota(*share, margin);
 }
 
 void Runtime::perform(const core::RunEffect& effect) {
@@ -318,7 +318,7 @@ void Runtime::perform(const core::RunEffect& effect) {
       [this](const core::Publish& request) {
         if (guard_) {
           guard_->publish(request, now_);
-          logger_->on_tree_size(guard_->tree_size());
+          logger_->command().on_tree_size(guard_->tree_size());
         }
         record_foreign_children();
       },
@@ -410,15 +410,16 @@ void Runtime::feed_guard() {
     const int fd = guard_->fd();
     std::ranges::move(guard_->read(), std::back_inserter(inputs));
     if (guard_->fd() < 0 && fd >= 0) loop_.unwatch(fd);
-    if (guard_->take_leftover_report()) logger_->on_leftovers(guard_->survivors());
+    if (guard_->take_leftover_report()) logger_->command().on_leftovers(guard_->survivors());
   }
   for (const core::RunInput& input : inputs) {
     if (std::holds_alternative<core::Unkillable>(input)) {
-      logger_->on_survivors(guard_->survivors());
+      logger_->lease().on_survivors(guard_->survivors());
     }
-    if (std::holds_alternative<core::ProcessesEnded>(input)) logger_->on_daemons(guard_->daemons());
+    if (std::holds_alternative<core::ProcessesEnded>(input))
+      logger_->command().on_daemons(guard_->daemons());
     if (std::holds_alternative<core::StartFailed>(input) && guard_->cgroup_refused()) {
-      logger_->on_cgroup_refused(context_.cgroup->path());
+      logger_->command().on_cgroup_refused(context_.cgroup->path());
     }
     feed(input);
     if (std::holds_alternative<core::Started>(input)) {

@@ -1,0 +1,342 @@
+#include "report/acquire_logger.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "base/assert.h"
+#include "base/duration.h"
+#include "base/printable.h"
+#include "core/incident.h"
+#include "report/command_text.h"
+#include "report/format.h"
+#include "report/holder_text.h"
+#include "report/incidents.h"
+#include "report/lease_logger.h"
+#include "report/occurrence_text.h"
+#include "store/keys.h"
+#include "store/start_details.h"
+
+namespace redlock::report {
+namespace {
+
+/// What follows "gave up after 5s", unless the limit is obvious.
+const char* limit_text(core::WaitLimit::Source source) {
+  using enum core::WaitLimit::Source;
+  switch (source) {
+    case connect_timeout:
+      return " (--connect-timeout)";
+    case max_delay:
+      return " (--max-delay)";
+    case next_occurrence:
+      return " because the next occurrence is due";
+    case none:
+    case wait:
+    case schedule:
+      return "";
+  }
+  RR_UNREACHABLE();
+}
+
+}  // namespace
+
+AcquireLogger::AcquireLogger(const config::Config& config, const core::Run& run,
+                             const std::vector<std::string>& servers, const FailureReasons& reasons,
+                             Log& log)
+    : config_(config),
+      run_(run),
+      servers_(servers),
+      reasons_(reasons),
+      log_(log),
+      progress_(config, log) {}
+
+void AcquireLogger::on(const core::Begin&, TimePoint now) {
+  started_at_ = now;
+  const std::string warning = server_count_warning(servers_.size());
+  if (!warning.empty() && !config_.lock.outer_lease) log_.warning(warning);
+  if (config_.servers.is_default && !config_.lock.outer_lease) warn_about_default_server(log_);
+  warn_about_long_wait();
+  progress_.start(now);
+}
+
+void AcquireLogger::on(const core::ServerReply& reply, TimePoint) {
+  if (waiting()) log_polling_fallback(reply);
+  log_hidden_pause(reply);
+}
+
+void AcquireLogger::on(const core::Granted& granted, TimePoint now) {
+  if (!granted_at_) log_unfinished_run();
+  granted_at_ = now;
+  if (config_.lock.outer_lease) log_ignored_options();
+  progress_.clear_status_line();
+  if (log_.is_enabled(LogLevel::info)) log_acquired(granted, now);
+}
+
+void AcquireLogger::on(const core::StartDeclined&, TimePoint) {
+  start_declined_ = true;
+  log_.info(run_.lease().is_late() ? "--max-delay has passed just before the start of COMMAND"
+                                   : "not enough lease time left to start COMMAND; retrying");
+}
+
+void AcquireLogger::on(const core::GaveUp& gave_up, TimePoint now) {
+  progress_.clear_status_line();
+  switch (gave_up.why) {
+    case core::Refusal::held:
+    case core::Refusal::contended: {
+      // Leave the error for a dropped occurrence to IncidentFinder, so that only one run logs it.
+      if (!gave_up.paused && drops_occurrence(config_.lock, run_.lease(), {core::Ending::held})) {
+        if (config_.lock.wait > Duration()) log_.warning(timeout_prefix(now) + "the lock is held");
+        break;
+      }
+      // Log an error, not a warning, for a key without a TTL, which blocks the job indefinitely.
+      const std::optional<core::ServerReport>& report = run_.lease().last_held();
+      const bool lacks_ttl =
+          report && !report->holder.is_pause && report->holder.remaining.is_infinite();
+      log_.write(lacks_ttl ? LogLevel::error : LogLevel::warning,
+                 timeout_prefix(now) + describe_holder(now));
+      break;
+    }
+    case core::Refusal::already_done:
+      log_already_done();
+      break;
+    case core::Refusal::exhausted:
+      log_exhausted();
+      break;
+    case core::Refusal::late:
+      // Logs nothing, because a late run is an incident, which has its own message.
+      break;
+    case core::Refusal::unconfirmed:
+      log_.error(fmt::format(
+          "{}no quorum: a minority of the servers has a holder or a pause, which blocks this run "
+          "({}); see --status and --check; last seen: {}",
+          timeout_prefix(now), reasons_.of_refusal(true, now), describe_holder(now)));
+      break;
+    case core::Refusal::split:
+      log_.error(
+          fmt::format("{}split vote: no client acquired {} of the {} servers, so COMMAND may not "
+                      "have run on any host ({}); last seen: {}; see --status and --check",
+                      timeout_prefix(now), core::quorum_of(servers_.size()), servers_.size(),
+                      reasons_.of_refusal(true, now), describe_holder(now)));
+      break;
+    case core::Refusal::unavailable:
+      log_unavailable(now);
+      break;
+    case core::Refusal::denied:
+      log_.error(fmt::format(
+          "{}access refused: {}; check user, password, certificates and ACL, or see --check",
+          retry_prefix(now), reasons_.of_servers(false, now)));
+      break;
+    case core::Refusal::misconfigured:
+      log_.error(fmt::format("{}server cannot be used for locking: {}", retry_prefix(now),
+                             reasons_.of_servers(false, now)));
+      break;
+    case core::Refusal::not_joined:
+      log_.info(
+          "REDLOCK_TOKEN in the environment refers to a lease that has ended; acquiring a new one");
+      break;
+  }
+}
+
+void AcquireLogger::on(const core::Spawn& spawn, TimePoint) {
+  if (spawn.attempt != core::Attempt()) return;
+  log_.error(
+      "running COMMAND without a lock (--on-error run): other hosts may run it at the same time");
+  if (!config_.lock.occurrence.exists()) return;
+  log_.error(occurrence_name(config_.lock.occurrence.id) +
+             " may already be done, and this run will not be recorded");
+}
+
+void AcquireLogger::tick(TimePoint now) {
+  stall_.expect_timer(waiting() ? std::max(run_.wakeup(), now) : TimePoint::never());
+  if (run_.lease().waits_for_servers() && !std::exchange(outage_logged_, true)) log_outage(now);
+  if (now < progress_.due_at()) return;
+  if (waiting()) {
+    progress_.show(progress_text(now), now);
+  } else {
+    progress_.stop();
+  }
+}
+
+bool AcquireLogger::waiting() const {
+  return run_.supervision().state() == core::Supervision::State::waiting;
+}
+
+std::string AcquireLogger::describe_holder(TimePoint now) const {
+  // Mentions the earlier start, because "ran on HOST" alone suggests that this occurrence is done.
+  const std::optional<core::ServerReport>& report = run_.lease().last_held();
+  const bool retained = config_.lock.occurrence.exists() && report && report->holder.is_retained;
+  return (retained ? "the lock is retained after an earlier start, which " : "") +
+         holder_text(run_.lease(), config_.lock.slot_keys, now);
+}
+
+core::WaitLimit AcquireLogger::current_limit(bool is_held) const {
+  const core::WaitLimits& limits = config_.lock.limits;
+  return is_held && !limits.lock.is_none() ? limits.lock : limits.for_servers();
+}
+
+std::string AcquireLogger::timeout_prefix(TimePoint now) const {
+  const Duration waited = now - started_at_;
+  const bool is_held = run_.lease().is_last_seen_held();
+  const core::WaitLimit limit = current_limit(is_held);
+  const char* reason = "";
+  if (limit.has_passed(waited)) {
+    reason = limit_text(limit.source());
+  } else if (config_.lock.limits.lock.is_none()) {
+    return {};
+  } else if (is_held && run_.lease().is_late()) {
+    reason = limit_text(core::WaitLimit::Source::max_delay);
+  }
+  return fmt::format("gave up after {}{}: ", format_duration(waited), reason);
+}
+
+/// timeout_prefix() for a refusal that was retried because it might have been temporary; else "".
+std::string AcquireLogger::retry_prefix(TimePoint now) const {
+  for (std::size_t i = 0; i < servers_.size(); ++i) {
+    if (run_.lease().report(ServerIndex(i)).code_if_lasting) return timeout_prefix(now);
+  }
+  return {};
+}
+
+std::string AcquireLogger::progress_text(TimePoint now) const {
+  const std::optional<core::ServerReport>& report = run_.lease().last_held();
+  const bool held = report && report->may_be_held(now) && run_.lease().is_last_seen_held();
+  const std::optional<Duration> span = current_limit(held).span();
+  const std::string limit = span ? " of " + format_duration(*span) : "";
+  std::string why = held ? describe_holder(now) : reasons_.of_servers(true, now);
+  if (why.empty()) why = describe_holder(now);
+  return fmt::format("waiting for {}{}: {}", format_duration(now - started_at_), limit, why);
+}
+
+bool AcquireLogger::is_below_min_uptime() const {
+  for (std::size_t i = 0; i < servers_.size(); ++i) {
+    if (run_.lease().report(ServerIndex(i)).reply_code == core::ReplyCode::below_min_uptime)
+      return true;
+  }
+  return false;
+}
+
+void AcquireLogger::log_outage(TimePoint now) {
+  // Every run retries for this long without a message.
+  constexpr Duration kBriefOutage = Duration::seconds(1);
+  const core::WaitLimit limit = current_limit(/*is_held=*/false);
+  if (limit.has_passed(kBriefOutage)) return;
+  const std::optional<Duration> span = limit.span();
+  log_.warning(fmt::format("{} for {}: {}",
+                           span ? "waiting up to " + format_duration(*span) : "waiting",
+                           servers_.size() == 1 ? "the server" : "a quorum of the servers",
+                           reasons_.of_refusal(true, now)));
+}
+
+void AcquireLogger::warn_about_long_wait() {
+  const config::LockConfig& lock = config_.lock;
+  if (lock.once_per == Duration() || lock.occurrence.exists()) return;
+  const Duration cooldown = std::max(core::cooldown_of(lock.once_per), lock.min_hold);
+  if (lock.wait < cooldown) return;
+  log_.warning(
+      fmt::format("-w outlasts the {} for which --once-per retains the lock, so a waiting host "
+                  "repeats the job; use --schedule or --once-for, or a shorter -w",
+                  format_duration(cooldown)));
+}
+
+void AcquireLogger::log_ignored_options() {
+  for (const config::LockConfig::HoldOption& option : config_.lock.hold_options) {
+    // Only warn about a preset, because the outer run usually has the same one.
+    log_.write(option.is_preset ? LogLevel::warning : LogLevel::error,
+               fmt::format("--{} has no effect in a nested run; pass it to the outer redlock-run, "
+                           "which holds the lock",
+                           option.name));
+  }
+}
+
+void AcquireLogger::log_acquired(const core::Granted& granted, TimePoint now) {
+  const double ms = static_cast<double>((now - started_at_).ns()) / 1e6;
+  if (config_.lock.outer_lease) {
+    log_.info(fmt::format("joined the lease of the outer run in {:.1f}ms", ms));
+    return;
+  }
+  const std::string slot =
+      slots() > 1
+          ? fmt::format("slot {} of {} ", core::slot_of(granted.attempt, slots()) + 1, slots())
+          : "";
+  log_.info(fmt::format("{}acquired in {:.1f}ms, fencing token {}", slot, ms, granted.fence.get()));
+  const config::OccurrenceConfig& occurrence = config_.lock.occurrence;
+  if (!occurrence.exists()) return;
+  log_.info(fmt::format(
+      "{}, attempt {}{}", occurrence_name(occurrence.id), run_.lease().other_starts().size() + 1,
+      occurrence.max_starts == 0 ? "" : fmt::format(" of {}", occurrence.max_starts)));
+}
+
+/// Reports a previous holder without a result. Only the next holder sees it, so it is logged once.
+void AcquireLogger::log_unfinished_run() {
+  if (const std::optional<core::PastRun> run = run_.lease().unfinished_run())
+    log_.error(unfinished_text(run->origin));
+}
+
+void AcquireLogger::log_unavailable(TimePoint now) {
+  const bool host_is_late =
+      stall_.has_just_stalled(now) || (start_declined_ && reasons_.of_servers(true, now).empty());
+  std::string text;
+  if (host_is_late) {
+    text = fmt::format(
+        "cannot get the lock: {}: answered too late: this host was suspended or is overloaded; try "
+        "again, or raise --ttl",
+        fmt::join(servers_, ", "));
+  } else if (servers_.size() == 1) {
+    text = "cannot get the lock: " + reasons_.of_refusal(false, now);
+    if (run_.lease().report(ServerIndex(0)).reply_code != core::ReplyCode::invalid_record) {
+      text += "; see --check";
+    }
+  } else {
+    text = fmt::format("no quorum: {} of {} servers must grant the lock, but {}; see --check",
+                       core::quorum_of(servers_.size()), servers_.size(),
+                       reasons_.of_refusal(true, now));
+  }
+  if (is_below_min_uptime() && config_.lock.wait == Duration()) text += "; use -w to wait";
+  if (servers_.size() == 1 && run_.lease().may_have_key(ServerIndex(0)) &&
+      !config_.lock.outer_lease) {
+    text +=
+        fmt::format("; the request may have left a lock for up to {} (see --status and --break)",
+                    format_duration(expires_within(config_.lock, granted_at_, now)));
+  }
+  log_.error(timeout_prefix(now) + text);
+}
+
+/// Logs once that a server cannot notify waiters. That only slows the wait, so it is no warning.
+void AcquireLogger::log_polling_fallback(const core::ServerReply& reply) {
+  const core::Outcome& outcome = reply.outcome;
+  const bool held =
+      outcome.reply_code == core::ReplyCode::held || outcome.reply_code == core::ReplyCode::gone;
+  if (!held || outcome.reason.empty() || std::exchange(polling_logged_, true)) return;
+  log_.info(fmt::format(
+      "{} cannot send release notifications: {}; polling instead (the wait queue requires "
+      "+subscribe +unsubscribe +publish +zadd +zrange +zrank +zrem on its channels and keys)",
+      servers_[reply.server.get()], outcome.reason));
+}
+
+/// Logs that the ACL denies the pause key, at info level: with an old ACL, every run would warn.
+void AcquireLogger::log_hidden_pause(const core::ServerReply& reply) {
+  if (!reply.outcome.pause_hidden || reply.outcome.reply_code != core::ReplyCode::granted) return;
+  log_.info(fmt::format("{}: the ACL denies the key '{}', so this user may ignore --pause",
+                        servers_[reply.server.get()],
+                        printable(store::pause_key(config_.lock.key))));
+}
+
+void AcquireLogger::log_already_done() {
+  const core::Start success = run_.lease().result().value_or(core::Start());
+  const bool signalled = store::details_of(success).forwarded_signal != 0;
+  log_.warning(
+      already_done_text(config_.lock.name, config_.lock.occurrence.id,
+                        origin_text(success) + (signalled ? " and " + ending_text(success) : "")));
+}
+
+/// Warns that no attempts are left; that is no error, because the failed run has logged its own. If
+/// the last attempt died without a result, logs nothing: IncidentFinder reports that.
+void AcquireLogger::log_exhausted() {
+  if (core::unfinished_last_attempt(run_.lease(), {core::Ending::exhausted})) return;
+  log_.warning(
+      exhausted_text(config_.lock.name, config_.lock.occurrence.id, run_.lease().other_starts()));
+}
+
+}  // namespace redlock::report

@@ -1,0 +1,205 @@
+#include "report/lease_logger.h"
+
+#include <fmt/format.h>
+#include <termios.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "base/duration.h"
+#include "os/clock.h"
+#include "report/command_text.h"
+#include "report/format.h"
+#include "report/occurrence_text.h"
+
+namespace redlock::report {
+namespace {
+
+constexpr Duration kSlowRelease = Duration::seconds(5);
+
+/// Whether a full-screen program, such as a pager or editor, is active and would erase a message.
+bool is_full_screen() {
+  termios modes{};
+  return ::tcgetattr(STDERR_FILENO, &modes) == 0 && (modes.c_lflag & ICANON) == 0;
+}
+
+/// Explains how `key` was lost. `why` must be `foreign` or `gone`.
+std::string lost_key_text(core::Loss why, const LockKey& key) {
+  if (why == core::Loss::foreign)
+    return fmt::format("another client holds the key '{}' now", key.get());
+  return fmt::format(
+      "either --break was used, or the key '{}' was deleted, or the server restarted without it",
+      key.get());
+}
+
+}  // namespace
+
+Duration expires_within(const config::LockConfig& lock, std::optional<TimePoint> granted_at,
+                        TimePoint now) {
+  const Duration held = now - granted_at.value_or(now);
+  return std::max(lock.timing.ttl, lock.min_hold - held);
+}
+
+LeaseLogger::LeaseLogger(const config::Config& config, const core::Run& run,
+                         const std::vector<std::string>& servers, const FailureReasons& reasons,
+                         Log& log)
+    : config_(config),
+      run_(run),
+      servers_(servers),
+      reasons_(reasons),
+      log_(log),
+      server_warnings_(run.lease(), servers) {}
+
+void LeaseLogger::on(const core::Granted& granted, TimePoint now) {
+  granted_at_ = now;
+  key_ = config_.lock.slot_keys[core::slot_of(granted.attempt, run_.lease().config().slots)];
+}
+
+void LeaseLogger::on(const core::SuspendSelf&, TimePoint now) {
+  const TimePoint until = run_.lease().valid_until();
+  suspended_ = true;
+  if (run_.supervision().state() != core::Supervision::State::waiting && until > now) {
+    log_.warning(
+        fmt::format("suspended; the lease ends in {}, and COMMAND will be terminated before then "
+                    "unless it is resumed",
+                    format_duration(until - now)));
+  }
+}
+
+void LeaseLogger::on(const core::ClockJumped& jump, TimePoint) {
+  log_.info(fmt::format("the wall clock jumped ahead by {}: verifying the lease",
+                        format_duration(jump.missed)));
+}
+
+void LeaseLogger::on(const core::Retaken& retaken, TimePoint) {
+  log_.error(fmt::format("{}; reacquired with fencing token {} (--on-lost retake)",
+                         lost_key_text(core::Loss::gone, key_), retaken.fence.get()));
+}
+
+void LeaseLogger::on(const core::KillGuard&, TimePoint) {
+  if (run_.supervision().started() || std::exchange(loss_logged_, true)) return;
+  log_.error(fmt::format(
+      "lease abandoned: timed out starting '{}'; check that its file system is responding",
+      config_.tree.command.front()));
+}
+
+void LeaseLogger::on(const core::GuardDied&, TimePoint) {
+  if (std::exchange(loss_logged_, true)) return;
+  log_or_defer(
+      "lease abandoned: the guard process was killed; killing COMMAND and all its descendants");
+}
+
+void LeaseLogger::on(const core::Send& send, TimePoint now) {
+  if (send.request.kind == core::RequestKind::release) retention_ = send.request.keep;
+  if (send.request.end && !std::exchange(releasing_, true)) slow_release_at_ = now + kSlowRelease;
+}
+
+void LeaseLogger::on(const core::Released& released, TimePoint now) {
+  if (!released.recorded) log_unrecorded();
+  if (loss_logged_) return;
+  if (released.free && granted_at_) log_server_warnings(now, true);
+  if (released.loss) {
+    log_.error(fmt::format("the lock was lost before COMMAND ended: {}{}",
+                           lost_key_text(*released.loss, key_),
+                           retention_ > Duration() ? "; the lock is not retained" : ""));
+  } else if (released.found_key_missing) {
+    log_.warning(fmt::format(
+        "the key '{}' was missing or held by another client{} at release and was left unchanged",
+        key_.get(), servers_.size() > 1 ? " on some servers" : ""));
+  } else if (!released.free) {
+    // Mentions a lost --once-per cooldown, because other hosts may then repeat the job.
+    const bool early = retention_ > Duration() && config_.lock.once_per > config_.lock.min_hold;
+    log_.error(fmt::format("not released: {}; the lock expires automatically within {}{}",
+                           reasons_.of_release(),
+                           format_duration(expires_within(config_.lock, granted_at_, now)),
+                           early ? " and is not retained for --once-per" : ""));
+  } else if (!config_.lock.outer_lease) {
+    log_.info(retention_ > Duration()
+                  ? fmt::format("done; the lock is retained for {}", format_duration(retention_))
+                  : "released");
+  }
+}
+
+void LeaseLogger::on(const core::Finish&, TimePoint) {
+  if (!deferred_error_.empty()) log_.error(deferred_error_);
+}
+
+void LeaseLogger::on_survivors(const std::vector<pid_t>& pids) {
+  loss_logged_ = true;  // suppresses later messages about a lost lease
+  const std::string processes = pids.empty() ? "all processes of COMMAND" : list_processes(pids);
+  log_.error(fmt::format(
+      "could not kill {}; the lock is not released and expires automatically within {}: {}",
+      processes, format_duration(expires_within(config_.lock, granted_at_, os::boot_now())),
+      unkillable_hint(pids)));
+}
+
+void LeaseLogger::tick(TimePoint now) {
+  if (holds_lease() && !loss_logged_) log_server_warnings(now, false);
+  if (slow_release_at_ <= now && !run_.done()) {
+    slow_release_at_ = TimePoint::never();
+    log_.warning(
+        fmt::format("COMMAND has ended; retrying the release ({}); send SIGINT "
+                    "or SIGTERM twice to exit now",
+                    reasons_.of_release()));
+  }
+}
+
+TimePoint LeaseLogger::wakeup() const {
+  return std::min(slow_release_at_, holds_lease() ? server_warnings_.wakeup() : TimePoint::never());
+}
+
+bool LeaseLogger::holds_lease() const {
+  return run_.lease().state() == core::Lease::State::holding;
+}
+
+std::string LeaseLogger::loss_text(core::Loss why, TimePoint now) const {
+  const std::string reasons = reasons_.of_renewal(now);
+  if (why != core::Loss::expired)
+    return lost_key_text(why, key_) + (reasons.empty() ? "" : " (" + reasons + ")");
+  if (suspended_) return "it expired while COMMAND was suspended";
+  return fmt::format(
+      "it could not be renewed in time ({})",
+      reasons.empty() ? "redlock-run was suspended or this host is overloaded" : reasons);
+}
+
+void LeaseLogger::log_lost(core::Loss why, TimePoint now) {
+  if (std::exchange(loss_logged_, true)) return;
+  const char* consequence = "stopping COMMAND";
+  if (config_.lock.on_lost == config::OnLost::warn) {
+    consequence = "COMMAND keeps running, and other hosts may start it (--on-lost warn)";
+  } else if (why == core::Loss::expired) {
+    consequence = "stopping COMMAND before another client can acquire the lock";
+  }
+  std::string text = fmt::format("lease lost: {}; {}", loss_text(why, now), consequence);
+  const bool is_outage =
+      why == core::Loss::expired && !suspended_ && !reasons_.of_renewal(now).empty();
+  if (is_outage && config_.lock.auto_timing) {
+    text += fmt::format("; with --ttl auto, this job survives an outage of {}",
+                        format_duration(core::tolerated_outage(*config_.lock.auto_timing)));
+  }
+  log_or_defer(std::move(text));
+}
+
+void LeaseLogger::log_or_defer(std::string text) {
+  if (is_full_screen()) {
+    deferred_error_ = std::move(text);
+  } else {
+    log_.error(text);
+  }
+}
+
+void LeaseLogger::log_unrecorded() {
+  const std::optional<core::Start>& result = run_.lease().result();
+  const bool succeeded = result && result->state == core::Start::State::succeeded;
+  log_.error(fmt::format("cannot record the {} of {}{}: {}{}", succeeded ? "success" : "failure",
+                         occurrence_name(config_.lock.occurrence.id),
+                         servers_.size() > 1 ? " on a quorum" : "", reasons_.of_release(),
+                         succeeded ? "; other runs may repeat it or report it as failed" : ""));
+}
+
+void LeaseLogger::log_server_warnings(TimePoint now, bool last) {
+  for (const std::string& line : server_warnings_.due(now, last)) log_.warning(line);
+}
+
+}  // namespace redlock::report
