@@ -4,16 +4,16 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <filesystem>
 #include <sstream>
 
 #include "support/markdown.h"
 #include "support/temp_dir.h"
 #include "support/text.h"
+#include "support/transcript.h"
 
 namespace redlock::test {
 namespace {
-
-const std::string kRecipesPage = "man/redlock-run-recipes.7.md";
 
 std::string without_indent(const std::string& line) {
   return line.substr(std::min(line.find_first_not_of(' '), line.size()));
@@ -24,7 +24,52 @@ bool is_variable_name(const std::string& word) {
          word.find_first_not_of("ABCDEFGHIJKLMNOPQRSTUVWXYZ_") == std::string::npos;
 }
 
+std::string place_name(const std::string& page, const std::string& heading) {
+  return heading == kWholePage ? page : page + " under '" + heading + "'";
+}
+
+std::multiset<std::string> blocks_of_kind(const std::string& page, const std::string& heading,
+                                          bool transcripts) {
+  std::multiset<std::string> blocks;
+  bool has_heading = false;
+  for (const MarkdownSection& section : markdown_sections(source_text(page))) {
+    if (heading != kWholePage && section.heading != heading) continue;
+    has_heading = true;
+    for (const std::string& block : section.code_blocks) {
+      if (is_transcript(block) == transcripts) blocks.insert(block);
+    }
+  }
+  REQUIRE_MESSAGE(has_heading, page << " has no heading '" << heading << "'");
+  return blocks;
+}
+
+/// The only one of `candidates` that contains `text`. `kind` names them in the failure.
+template <class Strings>
+std::string only_match(const Strings& candidates, const std::string& text,
+                       const std::string& kind) {
+  std::vector<std::string> matches;
+  for (const std::string& candidate : candidates) {
+    if (contains(candidate, text)) matches.push_back(candidate);
+  }
+  if (matches.size() == 1) return matches.front();
+  std::ostringstream message;
+  message << matches.size() << ' ' << kind << " contain '" << text
+          << "'; give the test a text that exactly one of these contains:";
+  if (matches.empty()) matches.assign(candidates.begin(), candidates.end());
+  for (const std::string& candidate : matches) message << "\n-----\n" << candidate;
+  FAIL(message.str());
+  return {};
+}
+
 }  // namespace
+
+std::vector<std::string> user_documents() {
+  std::vector<std::string> paths{kReadme};
+  for (const auto& file : std::filesystem::directory_iterator(RR_SOURCE_DIR "/man")) {
+    if (file.path().extension() == ".md") paths.push_back("man" / file.path().filename());
+  }
+  return paths;
+}
 
 std::string source_text(const std::string& path) {
   std::string text = read_file(RR_SOURCE_DIR "/" + path);
@@ -32,39 +77,55 @@ std::string source_text(const std::string& path) {
   return text;
 }
 
-std::vector<std::string> blocks_under(const std::string& page, const std::string& title) {
-  for (const MarkdownSection& section : markdown_sections(source_text(page))) {
-    if (!section.heading.starts_with(title)) continue;
-    REQUIRE_MESSAGE(!section.code_blocks.empty(), page << " has no code under " << title);
-    return section.code_blocks;
-  }
-  FAIL(page << " has no heading " << title);
-  return {};
+std::string code_block(const std::string& page, const std::string& heading,
+                       const std::string& text) {
+  return only_match(every_code_block(page, heading), text,
+                    "code blocks of " + place_name(page, heading));
+}
+
+std::string recipe(const std::string& heading, const std::string& text) {
+  return code_block(kRecipesPage, heading, text);
+}
+
+std::string guide(const std::string& heading, const std::string& text) {
+  return code_block(kGuidePage, heading, text);
+}
+
+std::string readme_block(const std::string& text) {
+  return code_block(kReadme, kWholePage, text);
+}
+
+std::string transcript(const std::string& page, const std::string& heading,
+                       const std::string& text) {
+  return only_match(every_transcript(page, heading), text,
+                    "transcripts of " + place_name(page, heading));
+}
+
+std::multiset<std::string> every_code_block(const std::string& page, const std::string& heading) {
+  return blocks_of_kind(page, heading, false);
+}
+
+std::multiset<std::string> every_transcript(const std::string& page, const std::string& heading) {
+  return blocks_of_kind(page, heading, true);
 }
 
 std::string recipe_config() {
-  return blocks_under(kRecipesPage, "redlock-run-recipes(7)").at(0);
+  return code_block(kRecipesPage, kWholePage, "# /etc/redlock-run.conf\n");
 }
 
-std::vector<std::string> recipe_titles() {
-  std::vector<std::string> titles;
+std::set<std::string> recipe_titles() {
+  std::set<std::string> titles;
   for (const MarkdownSection& section : markdown_sections(source_text(kRecipesPage))) {
-    if (section.level > 1 && !section.code_blocks.empty()) titles.push_back(section.heading);
+    if (section.level > 1 && !std::ranges::all_of(section.code_blocks, is_transcript)) {
+      titles.insert(section.heading);
+    }
   }
   return titles;
 }
 
-std::vector<std::string> recipe(const std::string& title) {
-  return blocks_under(kRecipesPage, title);
-}
-
-std::vector<std::string> guide(const std::string& title) {
-  return blocks_under("man/redlock-run-guide.7.md", title);
-}
-
 std::vector<std::pair<std::string, std::string>> replacements() {
   std::vector<std::pair<std::string, std::string>> pairs;
-  for (const std::string& line : lines_of(recipe("Replacing other lock wrappers").at(0))) {
+  for (const std::string& line : lines_of(recipe("Replacing other lock wrappers", "\ncronlock "))) {
     if (line.starts_with("    ")) {
       REQUIRE(!pairs.empty());
       pairs.back().second = line.substr(4);
@@ -75,37 +136,34 @@ std::vector<std::pair<std::string, std::string>> replacements() {
   return pairs;
 }
 
-std::string code_block(const std::string& path, const std::string& text) {
-  for (const MarkdownSection& section : markdown_sections(source_text(path))) {
-    for (const std::string& block : section.code_blocks) {
-      if (contains(block, text)) return block;
-    }
-  }
-  FAIL("no code block of " << path << " contains " << text);
-  return {};
-}
-
-std::string readme_block(const std::string& text) {
-  return code_block("README.md", text);
-}
-
-std::vector<std::string> man_examples() {
-  return blocks_under("man/redlock-run.1.md", "Examples");
-}
-
-std::vector<std::pair<std::string, std::string>> files_in(const std::string& block) {
-  std::vector<std::pair<std::string, std::string>> files;
+std::map<std::string, std::string> files_in(const std::string& block) {
+  std::map<std::string, std::string> files;
+  std::string path;
   for (const std::string& line : lines_of(block)) {
-    if (line.starts_with("# /")) {
-      files.emplace_back(line.substr(2), "");
-    }
-    REQUIRE_MESSAGE(!files.empty(), "no path before: " << block);
-    files.back().second += line + '\n';
+    if (line.starts_with("# /")) path = line.substr(2);
+    REQUIRE_MESSAGE(!path.empty(), "no path before: " << block);
+    files[path] += line + '\n';
   }
   return files;
 }
 
-std::vector<std::string> values_in(const std::string& block, const std::string& key) {
+std::string file_in(const std::string& block, const std::string& path) {
+  const std::map<std::string, std::string> files = files_in(block);
+  REQUIRE_MESSAGE(files.contains(path), "no file " << path << " in: " << block);
+  return files.at(path);
+}
+
+std::string line_in(const std::string& block, const std::string& text) {
+  return only_match(lines_of(block), text, "lines");
+}
+
+std::string value_in(const std::string& block, const std::string& key) {
+  const std::vector<std::string> values = steps_in(block, key);
+  REQUIRE_MESSAGE(values.size() == 1, "several lines start with '" << key << "' in: " << block);
+  return values.front();
+}
+
+std::vector<std::string> steps_in(const std::string& block, const std::string& key) {
   std::vector<std::string> values;
   for (const std::string& line : lines_of(block)) {
     const std::string text = without_indent(line);
@@ -117,12 +175,19 @@ std::vector<std::string> values_in(const std::string& block, const std::string& 
 
 std::vector<std::string> array_in(const std::string& block, const std::string& key) {
   std::vector<std::string> strings;
-  std::istringstream pieces(values_in(block, key).front());
+  std::istringstream pieces(value_in(block, key));
   std::string piece;
   for (bool quoted = false; std::getline(pieces, piece, '"'); quoted = !quoted) {
     if (quoted) strings.push_back(piece);
   }
   return strings;
+}
+
+std::string string_in(const std::string& block, const std::string& key) {
+  const std::vector<std::string> strings = array_in(block, key);
+  REQUIRE_MESSAGE(strings.size() == 1,
+                  "not exactly one string after '" << key << "' in: " << block);
+  return strings.front();
 }
 
 std::map<std::string, std::string> variables_in(const std::string& block) {

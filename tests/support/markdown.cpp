@@ -6,6 +6,7 @@
 #include <cctype>
 #include <cstddef>
 #include <sstream>
+#include <utility>
 
 #include "support/text.h"
 
@@ -48,25 +49,28 @@ std::vector<MarkdownSection> markdown_sections(const std::string& text) {
   const std::string indent(4, ' ');
   std::vector<MarkdownSection> sections;
   bool fenced = false;
-  std::string previous;
+  std::string block;
+  const auto end_block = [&] {
+    if (!block.empty()) sections.back().code_blocks.insert(std::exchange(block, ""));
+  };
   for (const std::string& line : lines_of(text)) {
     if (line.starts_with("```")) {
+      end_block();
       fenced = !fenced;
-      if (fenced) sections.back().code_blocks.emplace_back();
     } else if (fenced) {
-      sections.back().code_blocks.back() += line + '\n';
+      block += line + '\n';
     } else if (line.starts_with(indent)) {
-      if (!previous.starts_with(indent)) sections.back().code_blocks.emplace_back();
-      sections.back().code_blocks.back() += line.substr(indent.size()) + '\n';
+      block += line.substr(indent.size()) + '\n';
     } else {
+      end_block();
       if (line.starts_with('#')) {
         const std::size_t level = line.find(' ');
         sections.push_back({.level = static_cast<int>(level), .heading = line.substr(level + 1)});
       }
       sections.back().prose += line + '\n';
     }
-    previous = line;
   }
+  end_block();
   REQUIRE_FALSE(fenced);
   return sections;
 }

@@ -1,6 +1,7 @@
 // Parses the subset of Markdown that the documents of this project use.
 #pragma once
 
+#include <set>
 #include <string>
 #include <vector>
 
@@ -12,8 +13,9 @@ struct MarkdownSection {
   std::string heading = {};
   /// The heading and all other lines outside the code blocks.
   std::string prose = {};
-  /// Fenced and indented blocks, without their fences or indentation.
-  std::vector<std::string> code_blocks = {};
+  /// Fenced and indented blocks, without their fences or indentation. Their order is not kept,
+  /// so that no test can depend on it.
+  std::multiset<std::string> code_blocks = {};
 
   /// The anchor that GitHub generates for the heading.
   std::string anchor() const;

@@ -73,7 +73,7 @@ Sandbox::Sandbox() {
 }
 
 Sandbox::Sandbox(const std::string& user)
-    : user_(user), password_(values_in(readme_block("requirepass "), "requirepass ").front()) {
+    : user_(user), password_(value_in(readme_block("\nrequirepass "), "requirepass ")) {
   write("/etc/redlock-run.conf", recipe_config(), 0640);
   REQUIRE(::chown(dir_.file("etc/redlock-run.conf").c_str(), 0, kConfigGroup) == 0);
   add_accounts();

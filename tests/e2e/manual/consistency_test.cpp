@@ -25,18 +25,6 @@ namespace {
 
 using Names = std::set<std::string>;
 
-const std::string kReferencePage = "man/redlock-run.1.md";
-const std::string kLimitsPage = "man/redlock-run-limits.7.md";
-
-/// The README and the pages of the manual, relative to the source tree.
-std::vector<std::string> user_documents() {
-  std::vector<std::string> paths{"README.md"};
-  for (const auto& file : std::filesystem::directory_iterator(RR_SOURCE_DIR "/man")) {
-    if (file.path().extension() == ".md") paths.push_back("man" / file.path().filename());
-  }
-  return paths;
-}
-
 MarkdownSection section_of(const std::string& page, const std::string& heading) {
   for (const MarkdownSection& section : markdown_sections(source_text(page))) {
     if (section.heading == heading) return section;

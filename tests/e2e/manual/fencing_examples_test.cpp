@@ -15,7 +15,7 @@ namespace redlock::test {
 namespace {
 
 std::string fencing_example(const std::string& text) {
-  return code_block("man/redlock-run-limits.7.md", text);
+  return code_block(kLimitsPage, kWholePage, text);
 }
 
 std::string replaced(std::string text, const std::string& what, const std::string& by) {

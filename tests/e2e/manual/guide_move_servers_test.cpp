@@ -1,7 +1,6 @@
 // Runs the steps of "Move to other servers" in redlock-run-guide(7), while hosts start their jobs.
 #include <doctest/doctest.h>
 
-#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -53,11 +52,9 @@ class ServerMove {
   /// Runs the only block under the heading `title` that contains `text`.
   std::string follow(const std::string& host, const std::string& text,
                      const std::string& title = "Move to other servers") {
-    std::vector<std::string> blocks = guide(title);
-    std::erase_if(blocks, [&text](const std::string& block) { return !contains(block, text); });
-    REQUIRE_MESSAGE(blocks.size() == 1, text);
-    if (servers_.size() == 1) blocks[0] = replaced(blocks[0], "lock-1 lock-2 lock-3", "lock-1");
-    return run(host, blocks[0]);
+    std::string block = guide(title, text);
+    if (servers_.size() == 1) block = replaced(block, "lock-1 lock-2 lock-3", "lock-1");
+    return run(host, block);
   }
 
   /// Steps 1 and 2, during which a job is running.

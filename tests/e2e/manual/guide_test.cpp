@@ -42,10 +42,11 @@ TEST_CASE("guide: a failed job is inspected and acknowledged") {
   const std::string zone = "TZ=" + NightlyZones().first_morning();
   CHECK_EXIT(sandbox.shell(zone + " redlock-run --schedule '30 2 * * *' nightly false").run(),
              exit_with(1));
-  CHECK(contains(run_procedure(sandbox, guide("Monitor the jobs").at(2)), "nightly: free"));
+  CHECK(contains(run_procedure(sandbox, guide("Monitor the jobs", "--status nightly")),
+                 "nightly: free"));
   const Launch monitor = sandbox.shell("redlock-run -q --history --overdue 15m");
   CHECK_EXIT(monitor.run(), exit_with(1));
-  run_procedure(sandbox, guide("Monitor the jobs").at(3));
+  run_procedure(sandbox, guide("Monitor the jobs", "--pause 1s"));
   CHECK(wait_until([&] {
     return sandbox.shell("redlock-run --status nightly").run().termination == exit_with(0);
   }));
@@ -58,7 +59,7 @@ TEST_CASE("guide: a rerun with the job's own line is not repeated, unlike an ext
   sandbox.write("/srv/report", "#!/bin/sh\necho ${REDLOCK_OCCURRENCE:+scheduled} run >> ran\n",
                 0755);
   const std::string zone = "export TZ=" + NightlyZones().first_morning() + "\n";
-  const std::string rerun = zone + guide("Rerun a job").at(0);
+  const std::string rerun = zone + guide("Rerun a job", "nightly -c");
   const std::string late_host = zone + "redlock-run --schedule '30 2 * * *' nightly ./report";
   run_procedure(sandbox, rerun);
   run_procedure(sandbox, late_host);
@@ -74,10 +75,9 @@ TEST_CASE("guide: a job is rerun after a failure, after a success and during a c
   SKIP_UNLESS(is_privileged());
   const Sandbox sandbox(kGroupMember);
   sandbox.install_stub("/srv/report");
-  const std::vector<std::string> steps = guide("Rerun a job");
   const std::string zone = "export TZ=" + NightlyZones().first_night() + "\n";
-  const Launch rerun = sandbox.shell(zone + steps.at(0));
-  const std::string forget = zone + steps.at(1);
+  const Launch rerun = sandbox.shell(zone + guide("Rerun a job", "nightly -c"));
+  const std::string forget = zone + guide("Rerun a job", "--forget nightly");
   CHECK_EXIT(sandbox.shell(zone + "redlock-run --schedule '30 2 * * *' nightly false").run(),
              exit_with(1));
   const ProcessResult exhausted = rerun.run();
@@ -91,33 +91,39 @@ TEST_CASE("guide: a job is rerun after a failure, after a success and during a c
   run_procedure(sandbox, forget + "redlock-run --once-per 1h nightly true");
   CHECK(contains(sandbox.shell("redlock-run --status nightly").run().out, "free again in"));
   CHECK_EXIT(rerun.run(), exit_with(75));
-  run_procedure(sandbox, steps.at(2));
+  run_procedure(sandbox, guide("Rerun a job", "--break nightly"));
   CHECK_EXIT(rerun.run(), exit_with(0));
   CHECK(sandbox.ran() == "nightly: report\nnightly: report\n");
 }
+
+struct FreezeSteps {
+  std::string pause = guide("Freeze for a deployment", "--pause 30m");
+  std::string list = guide("Freeze for a deployment", "--list | awk");
+  std::string resume = guide("Freeze for a deployment", "--resume '*'");
+};
 
 TEST_CASE("guide: a freeze lists the running job, and only a job with -w runs afterwards") {
   SKIP_UNLESS(is_privileged());
   Sandbox sandbox(kGroupMember);
   sandbox.install_stub("/srv/report");
-  const std::vector<std::string> freeze = guide("Freeze for a deployment");
+  const FreezeSteps freeze;
   run_procedure(sandbox, "redlock-run lost true; redlock-run delayed true");
   run_procedure(sandbox, "redlock-run --once-for 4.1 migrate true");
   Run running = start_nightly(sandbox);
-  const ProcessResult pause = sandbox.shell(freeze.at(0)).run();
+  const ProcessResult pause = sandbox.shell(freeze.pause).run();
   CHECK_EXIT(pause, exit_with(0));
   CHECK(contains(pause.err, "nightly"));
   const std::string pid = " " + std::to_string(running.pid()) + " ";
-  CHECK(contains(run_procedure(sandbox, freeze.at(1)), pid));
+  CHECK(contains(run_procedure(sandbox, freeze.list), pid));
   running.signal(SIGTERM);
   running.wait();
-  CHECK(lines_of(run_procedure(sandbox, freeze.at(1))).size() == 1);  // only the header
+  CHECK(lines_of(run_procedure(sandbox, freeze.list)).size() == 1);  // only the header
 
   CHECK_EXIT(sandbox.shell("redlock-run lost ./report").run(), exit_with(75));
   Run waiter = sandbox.shell("redlock-run -w 1h delayed ./report").start();
   REQUIRE(wait_until([&sandbox] { return sandbox.server().exists("{lock:delayed}:waiters"); }));
   CHECK(sandbox.ran() == "");
-  run_procedure(sandbox, freeze.at(2));
+  run_procedure(sandbox, freeze.resume);
   CHECK_EXIT(waiter.wait(), exit_with(0));
   CHECK(sandbox.ran() == "delayed: report\n");
 }
@@ -127,28 +133,28 @@ TEST_CASE("guide: a freeze does not block the deployment's own migration") {
   const Sandbox sandbox(kGroupMember);
   sandbox.write("/srv/migrate", "#!/bin/sh\necho migrate $VERSION >> ran\n", 0755);
   sandbox.write("/srv/serve", "#!/bin/sh\n", 0755);
-  Launch deployment = sandbox.shell(recipe("Database migration").at(0));
+  Launch deployment = sandbox.shell(recipe("Database migration", "exec ./serve"));
   CHECK_EXIT(deployment.env("VERSION", "4.1").run(), exit_with(0));
   run_procedure(sandbox, "redlock-run nightly true");
 
-  const std::vector<std::string> freeze = guide("Freeze for a deployment");
-  const std::vector<std::string> commands = lines_of(freeze.at(0));
-  run_procedure(sandbox, commands.at(0));
+  const FreezeSteps freeze;
+  run_procedure(sandbox, line_in(freeze.pause, "--pause 30m"));
   CHECK_EXIT(sandbox.shell("redlock-run migrate true").run(), exit_with(75));
-  run_procedure(sandbox, commands.at(1));
+  run_procedure(sandbox, line_in(freeze.pause, "--resume migrate"));
   CHECK_EXIT(deployment.env("VERSION", "4.2").run(), exit_with(0));
   CHECK(sandbox.ran() == "migrate 4.1\nmigrate 4.2\n");
   CHECK_EXIT(sandbox.shell("redlock-run nightly true").run(), exit_with(75));
-  run_procedure(sandbox, freeze.at(2) + "redlock-run nightly true");
+  run_procedure(sandbox, freeze.resume + "redlock-run nightly true");
 }
 
 TEST_CASE("guide: a hung job is stopped from another host, and no run starts in the meantime") {
   SKIP_UNLESS(is_privileged());
   Sandbox sandbox(kGroupMember);
-  const std::vector<std::string> steps = guide("Stop a hung job");
+  const std::string status =
+      value_in(transcript(kGuidePage, "Stop a hung job", "--status nightly"), "$ ");
   Run hung = start_nightly(sandbox, "--ttl 6s");
-  CHECK(contains(sandbox.shell(steps.at(0)).run().out, "pid " + std::to_string(hung.pid())));
-  run_procedure(sandbox, steps.at(1));
+  CHECK(contains(sandbox.shell(status).run().out, "pid " + std::to_string(hung.pid())));
+  run_procedure(sandbox, guide("Stop a hung job", "--break nightly"));
   CHECK_EXIT(sandbox.shell("redlock-run nightly true").run(), exit_with(75));
   CHECK_EXIT(hung.wait(), exit_with(122));
 }
@@ -170,7 +176,7 @@ TEST_CASE("guide: a changed schedule causes a false alarm only if it postpones t
       {"30 2 * * 0", 6 * kDay, "Sunday 02:30 | from Tuesday 02:45"}};
   for (const Example& example : examples) {
     CAPTURE(example.schedule);
-    CHECK(contains(source_text("man/redlock-run-guide.7.md"),
+    CHECK(contains(source_text(kGuidePage),
                    "| `" + example.schedule + "` | " + example.rest_of_row + " |"));
     RedisServer server;
     VirtualTime time(server);
@@ -196,7 +202,8 @@ TEST_CASE("guide: a changed schedule is stored without running the job") {
   sandbox.install_stub("/srv/report");
   const std::string zone = "export TZ=" + NightlyZones().first_morning() + "\n";
   run_procedure(sandbox, zone + "redlock-run --schedule '30 2 * * *' nightly true");
-  const ProcessResult stored = sandbox.shell(zone + guide("Change a schedule").at(0)).run();
+  const ProcessResult stored =
+      sandbox.shell(zone + guide("Change a schedule", "--max-delay 1s")).run();
   CHECK_EXIT(stored, exit_with(75));
   CHECK(contains(stored.err, "was skipped"));
   CHECK(sandbox.ran() == "");
@@ -211,10 +218,10 @@ TEST_CASE("guide: a renamed job runs only under its new name, and the old one is
   SKIP_UNLESS(is_privileged());
   const Sandbox sandbox(kGroupMember);
   run_procedure(sandbox, "redlock-run --schedule @daily nightly true");
-  run_procedure(sandbox, guide("Rename a job").at(0));
+  run_procedure(sandbox, guide("Rename a job", "--pause inf"));
   CHECK_EXIT(sandbox.shell("redlock-run nightly true").run(), exit_with(75));
   run_procedure(sandbox, "redlock-run --schedule @daily renamed true");
-  run_procedure(sandbox, guide("Retire a job").at(0));
+  run_procedure(sandbox, guide("Retire a job", "--forget nightly"));
   const std::string jobs = run_procedure(sandbox, "redlock-run --history --overdue 15m");
   CHECK(contains(jobs, "renamed"));
   CHECK(!contains(jobs, "nightly"));
@@ -232,10 +239,9 @@ TEST_CASE("guide: jobs run at every step of a password rotation, which survives 
       Launch(job).env("REDLOCK_RUN_REDIS", "redis://:" + sandbox.password() + "@lock-server");
   Run first = server.start();
   CHECK_EXIT(job.run(), exit_with(0));
-  for (const std::string& step :
-       blocks_under("man/redlock-run-servers.7.md", "Rotate a password")) {
+  for (const char* step : {"ACL SETUSER", "sed -i", "CONFIG SET requirepass"}) {
     CHECK_EXIT(job_with_old_password.run(), exit_with(0));
-    run_procedure(sandbox, step);
+    run_procedure(sandbox, code_block(kServersPage, "Rotate a password", step));
     CHECK_EXIT(job.run(), exit_with(0));
   }
   CHECK_EXIT(job_with_old_password.run(), exit_with(77));

@@ -2,8 +2,8 @@
 #include <doctest/doctest.h>
 #include <signal.h>
 
+#include <cstddef>
 #include <string>
-#include <vector>
 
 #include "support/document.h"
 #include "support/lock_run.h"
@@ -32,10 +32,10 @@ class CiRunner {
     sandbox.install_stub("/srv/verify.sh");
   }
 
-  /// Runs the workflow's steps, each in its own shell, except the last, which is returned.
+  /// Runs the workflow's steps, each in its own shell, up to the deployment, which is returned.
   Launch github_step() const {
-    const std::string workflow = recipe("GitHub Actions").at(0);
-    const std::vector<std::string> steps = values_in(workflow, "- run: ");
+    const std::string workflow = recipe("GitHub Actions", "# .github/workflows/deploy.yml");
+    const std::string deployment = value_in(line_in(workflow, "./deploy.sh"), "- run: ");
     const auto step = [&](const std::string& command) {
       std::string path = sandbox.read("/srv/path");
       if (!path.empty()) path.back() = ':';
@@ -44,18 +44,20 @@ class CiRunner {
           .env("GITHUB_PATH", "/srv/path")
           .env("PATH", path + "/usr/bin:/bin");
     };
-    for (std::size_t i = 0; i + 1 < steps.size(); ++i)
-      CHECK_EXIT(step(steps[i]).run(), exit_with(0));
-    return step(steps.back());
+    for (const std::string& command : steps_in(workflow, "- run: ")) {
+      if (command == deployment) break;
+      CHECK_EXIT(step(command).run(), exit_with(0));
+    }
+    return step(deployment);
   }
 
   /// before_script and the script of `job`, which share one shell.
   Launch gitlab_job(const std::string& job) const {
-    std::string file;
-    for (const std::string& block : recipe("GitLab")) file += block;
+    const std::string file =
+        recipe("GitLab CI/CD", "# .gitlab-ci.yml") + recipe("GitLab CI/CD", "./publish.sh");
     std::string commands;
     for (const std::string& key : {std::string("default"), job}) {
-      for (const std::string& line : values_in(entry(file, key), "- ")) commands += line + '\n';
+      for (const std::string& line : steps_in(entry(file, key), "- ")) commands += line + '\n';
     }
     return script(commands, entry(file, "variables"), "$LOCK_PASSWORD").env("TMPDIR", "/srv/temp");
   }

@@ -36,9 +36,8 @@ void stop_container(const Run& container) {
 /// The first container of `manifest`, with the variables of the documented Secret. Expands $(NAME)
 /// as Kubernetes does.
 Launch pod_container(const Sandbox& sandbox, const std::string& manifest) {
-  const std::string secret = recipe("Kubernetes init container").at(0);
-  REQUIRE(values_in(manifest, "- secretRef: ").front() ==
-          "{name: " + values_in(secret, "name: ").front() + "}");
+  const std::string secret = recipe("Kubernetes init container", "kind: Secret");
+  REQUIRE(value_in(manifest, "- secretRef: ") == "{name: " + value_in(secret, "name: ") + "}");
   std::vector<std::string> argv = array_in(manifest, "command: ");
   if (contains(manifest, " args: ")) {
     for (const std::string& argument : array_in(manifest, "args: ")) argv.push_back(argument);
@@ -60,19 +59,18 @@ TEST_CASE("container: one of two replicas runs, and the other takes over when it
   SKIP_UNLESS(is_privileged());
   Sandbox sandbox("root");
   sandbox.write("/usr/local/bin/consume", prefork_script("$REDLOCK_NAME: $#: $2"), 0755);
-  const std::vector<std::string> blocks = recipe("Container image");
+  const std::string dockerfile = recipe("Container image", "ENTRYPOINT ");
   sandbox.install_stub("/usr/local/bin/docker");
-  CHECK_EXIT(sandbox.shell(blocks.at(2)).run(), exit_with(0));
-  const std::string group = values_in(sandbox.ran(),
-                                      "no lock: docker [run] [-v] "
-                                      "[/etc/redlock-run.conf:/etc/redlock-run.conf:ro] "
-                                      "[--group-add] [")
-                                .front();
+  CHECK_EXIT(sandbox.shell(recipe("Container image", "--group-add")).run(), exit_with(0));
+  const std::string group = value_in(sandbox.ran(),
+                                     "no lock: docker [run] [-v] "
+                                     "[/etc/redlock-run.conf:/etc/redlock-run.conf:ro] "
+                                     "[--group-add] [");
   sandbox.remove("/srv/ran");
 
   // The image's user can read the configuration file only through the added group.
-  const Launch container = as_container(Launch(array_in(blocks.at(1), "ENTRYPOINT "))
-                                            .args(array_in(blocks.at(1), "CMD "))
+  const Launch container = as_container(Launch(array_in(dockerfile, "ENTRYPOINT "))
+                                            .args(array_in(dockerfile, "CMD "))
                                             .under({"setpriv", "--reuid=65534", "--regid=65534",
                                                     "--groups", group.substr(0, group.find(']'))}))
                                .under(sandbox.command_prefix());
@@ -107,8 +105,8 @@ TEST_CASE("migration: replicas start only after one of them has migrated success
   SKIP_UNLESS(is_privileged());
   Sandbox sandbox(root_and_group_member());
   sandbox.write("/srv/serve", "#!/bin/sh\necho serve >> /srv/ran\n", 0755);
-  migrate_with_replicas(sandbox,
-                        sandbox.shell(recipe("Database migration").at(0)).env("VERSION", "1.4"));
+  migrate_with_replicas(
+      sandbox, sandbox.shell(recipe("Database migration", "exec ./serve")).env("VERSION", "1.4"));
   CHECK(sandbox.ran() == "migrate 1.4\nserve\nserve\nserve\n");
 }
 
@@ -116,10 +114,14 @@ TEST_CASE("Kubernetes: all init containers succeed after one has migrated the im
   SKIP_UNLESS(is_privileged());
   Sandbox sandbox(root_and_group_member());
   sandbox.remove("/etc/redlock-run.conf");
-  const std::string manifest = recipe("Kubernetes init container").at(1);
+  const std::string manifest = recipe("Kubernetes init container", "initContainers:");
   migrate_with_replicas(sandbox, pod_container(sandbox, manifest));
-  const std::string image = values_in(manifest, "image: ").front();
+  const std::string image = value_in(manifest, "image: ");
   CHECK(sandbox.ran() == "migrate " + image.substr(image.rfind(':') + 1) + "\n");
+}
+
+std::string cron_job_manifest() {
+  return recipe("Kubernetes CronJob in two clusters", "kind: CronJob");
 }
 
 TEST_CASE("Kubernetes: the CronJob's schedule and zone match, and the zone needs no tzdata") {
@@ -127,9 +129,9 @@ TEST_CASE("Kubernetes: the CronJob's schedule and zone match, and the zone needs
   Sandbox sandbox(kGroupMember);
   sandbox.remove("/etc/redlock-run.conf");
   sandbox.install_stub("/srv/report");
-  const std::string manifest = recipe("Kubernetes CronJob").at(0);
-  CHECK(contains(manifest, "\"--schedule\", " + values_in(manifest, "schedule: ").front()));
-  CHECK(variables_in(manifest)["CRON_TZ"] == values_in(manifest, "timeZone: ").front());
+  const std::string manifest = cron_job_manifest();
+  CHECK(contains(manifest, "\"--schedule\", " + value_in(manifest, "schedule: ")));
+  CHECK(variables_in(manifest)["CRON_TZ"] == value_in(manifest, "timeZone: "));
   Launch pod = pod_container(sandbox, manifest);
   CHECK_EXIT(pod.run(), exit_with(0));
   CHECK(sandbox.ran() == "report: report\n");
@@ -145,7 +147,7 @@ TEST_CASE("Kubernetes: the second cluster runs the CronJob only if the first one
                 "#!/bin/sh\necho $CLUSTER >> /srv/ran\n"
                 "until [ -e go ]; do sleep 0.02; done\nexit $(cat status)\n",
                 0755);
-  const Launch pod = pod_container(sandbox, recipe("Kubernetes CronJob").at(0));
+  const Launch pod = pod_container(sandbox, cron_job_manifest());
   const auto start = [&pod](const char* cluster, const std::string& zone) {
     return Launch(pod).env("CLUSTER", cluster).env("CRON_TZ", zone).start();
   };

@@ -66,9 +66,12 @@ void run_cron(Sandbox& sandbox, const std::string& crontab, const std::string& z
   wait_for_jobs(sandbox, cron, requests);
 }
 
+/// Selects the crontab with which the README, the guide and the reference begin.
+const std::string kNightlyLine = "30 2 * * * redlock-run -q --schedule '30 2 * * *' nightly ";
+
 /// The recipe's lines, after the PATH that the guide prescribes.
-std::string recipe_crontab(const std::string& title) {
-  return lines_of(guide("Convert a crontab").at(1)).at(0) + "\n" + recipe(title).at(0);
+std::string recipe_crontab(const std::string& heading, const std::string& text) {
+  return line_in(guide("Convert a crontab", kNightlyLine), "PATH=") + "\n" + recipe(heading, text);
 }
 
 TEST_CASE("the introductory crontab runs once each night, and the other host leaves its output") {
@@ -76,9 +79,9 @@ TEST_CASE("the introductory crontab runs once each night, and the other host lea
   SKIP_UNLESS(has_program("cron", "cron"));
   Sandbox sandbox(root_and_group_member());
   sandbox.write("/srv/report", "#!/bin/sh\necho $REDLOCK_OCCURRENCE | tee -a /srv/ran\n", 0755);
-  const std::string crontab = readme_block(" * * * ");
-  CHECK(guide("Convert a crontab").at(1) == crontab);
-  CHECK(man_examples().at(0) == crontab);
+  const std::string crontab = readme_block(kNightlyLine);
+  CHECK(guide("Convert a crontab", kNightlyLine) == crontab);
+  CHECK(code_block(kReferencePage, "Examples", kNightlyLine) == crontab);
   const NightlyZones zones;
   std::string expected;
   for (const std::string& zone : {zones.first_night(), zones.second_night()}) {
@@ -102,7 +105,7 @@ TEST_CASE("three hosts run the introductory job once and without mail after a re
   sandbox.install_stub("/srv/report");
   sandbox.server().stop();
   const std::string zone = NightlyZones().first_night();
-  const auto start = [&] { return start_cron(sandbox, readme_block(" * * * "), zone); };
+  const auto start = [&] { return start_cron(sandbox, readme_block(kNightlyLine), zone); };
   std::array hosts{start(), start(), start()};
   for (Run& cron : hosts) REQUIRE(wait_until([&] { return !children_of(cron.pid()).empty(); }));
   sleep_for(milliseconds(3000));
@@ -117,8 +120,8 @@ TEST_CASE("a copied line with the same name causes a mail in the second night") 
   SKIP_UNLESS(has_program("cron", "cron"));
   Sandbox sandbox(kGroupMember);
   sandbox.install_stub("/srv/report");
-  const std::string original = readme_block(" * * * ");
-  const std::string crontab = original + lines_of(original).back() + "\n";
+  const std::string original = readme_block(kNightlyLine);
+  const std::string crontab = original + line_in(original, kNightlyLine) + "\n";
   const NightlyZones zones;
   run_cron(sandbox, crontab, zones.first_night(), 4);
   CHECK(sandbox.mail() == "");
@@ -135,7 +138,7 @@ TEST_CASE("converted lines keep their quotes, % and input, and record a failure 
   sandbox.write("/usr/local/bin/dump-db", "#!/bin/sh\nexit 3\n", 0755);
   const std::string zone = NightlyZones().first_night();
   for (const long long requests : {6, 3}) {
-    run_cron(sandbox, guide("Convert a crontab").at(2), zone, requests);
+    run_cron(sandbox, guide("Convert a crontab", "set -o pipefail"), zone, requests);
     CHECK(sandbox.ran() == "stamp: date [+%F %R]\n");
     CHECK(sandbox.read("/srv/sent") == "-s Tapes ops: Change them.\n");
   }
@@ -151,7 +154,7 @@ TEST_CASE("the forms that the guide warns about hide a failure, and their replac
   sandbox.write("/usr/local/bin/job", "#!/bin/sh\nexit 1\n", 0755);
   const auto check_status = [&sandbox](const std::string& command, int status) {
     CAPTURE(command);
-    CHECK(contains(source_text("man/redlock-run-guide.7.md"), "`" + command + "`"));
+    CHECK(contains(source_text(kGuidePage), "`" + command + "`"));
     CHECK_EXIT(
         sandbox.launch({"redlock-run", "job", "-c", command}).env("SHELL", "/bin/dash").run(),
         exit_with(status));
@@ -172,7 +175,8 @@ TEST_CASE("dispatcher: one host starts it each minute, although an earlier task 
   sandbox.write("/srv/ahead.so", read_file(RR_CLOCK_AHEAD));
   // The server's clock cannot advance, and a run would report the difference.
   sandbox.server().command({"ACL", "SETUSER", "default", "-time"});
-  const std::string line = recipe("A dispatcher").at(0);
+  const std::string line =
+      line_in(recipe("A dispatcher that runs every minute", "schedule:run"), "redlock-run ");
   const std::string command = line.substr(line.find("redlock-run "));
   // The output goes to a file, because the tasks would keep a pipe open until they end.
   const auto dispatch_at = [&](long time) {
@@ -214,11 +218,11 @@ void check_generated_crontab(std::string crontab, const std::string& placeholder
 TEST_CASE("Ansible: the task's line runs the job on only one of two hosts") {
   SKIP_UNLESS(is_privileged());
   SKIP_UNLESS(has_program("cron", "cron"));
-  const std::string tasks = recipe("Ansible and whenever").at(0);
-  const std::string path = array_in(tasks, "- ansible.builtin.cron: ").at(0);
+  const std::string tasks = recipe("Ansible and whenever", "ansible.builtin.cron");
+  const std::string path = string_in(tasks, "- ansible.builtin.cron: ");
   const std::string times =
-      array_in(tasks, "minute: ").at(0) + " " + array_in(tasks, "hour: ").at(0) + " * * *";
-  const std::string job = values_in(tasks, "job: ").front();
+      string_in(tasks, "minute: ") + " " + string_in(tasks, "hour: ") + " * * *";
+  const std::string job = value_in(tasks, "job: ");
   CHECK(contains(job, "--schedule '" + times + "'"));
   check_generated_crontab("PATH=" + path + "\n" + times + " " + job, "{{ job | quote }}");
 }
@@ -226,13 +230,14 @@ TEST_CASE("Ansible: the task's line runs the job on only one of two hosts") {
 TEST_CASE("whenever: the template's line runs the job on only one of two hosts") {
   SKIP_UNLESS(is_privileged());
   SKIP_UNLESS(has_program("cron", "cron"));
-  const std::string file = recipe("Ansible and whenever").at(1);
+  const std::string file = recipe("Ansible and whenever", "set :job_template");
   const auto quoted_after = [&file](const std::string& key) {
-    const std::size_t begin = file.find(key + " '") + key.size() + 2;
-    return file.substr(begin, file.find('\'', begin) - begin);
+    const std::string line = line_in(file, key + " '");
+    const std::size_t begin = line.find(key + " '") + key.size() + 2;
+    return line.substr(begin, line.find('\'', begin) - begin);
   };
   CHECK(quoted_after("schedule:") == quoted_after("every"));
-  std::string job = array_in(file, "set :job_template, ").at(0);
+  std::string job = string_in(file, "set :job_template, ");
   for (const std::string key : {"schedule", "name"})
     job.replace(job.find(":" + key), key.size() + 1, quoted_after(key + ":"));
   check_generated_crontab(
@@ -245,7 +250,8 @@ TEST_CASE("a file in /etc/cron.d runs its job as the named user, on only one of 
   Sandbox sandbox(kGroupMember);
   sandbox.write("/srv/report", "#!/bin/sh\nid -un >> /srv/ran\n", 0755);
   const std::string zone = NightlyZones().first_night();
-  const auto [path, content] = files_in(recipe("cron.d").at(0)).at(0);
+  const std::string path = "/etc/cron.d/report";
+  const std::string content = file_in(recipe("cron.d and cron.daily", path), path);
   sandbox.write(path, "TZ=" + zone + "\n" + content);
   for (const long long requests : {2, 1}) {
     run_cron(sandbox, "", zone, requests);
@@ -262,7 +268,7 @@ TEST_CASE("crontab with retries: a failing job is attempted on three of four wai
                 "#!/bin/sh\necho failed >> /srv/ran\n"
                 "until [ -e /srv/go ]; do sleep 0.02; done\nexit 1\n",
                 0755);
-  const std::string crontab = recipe_crontab("Retries on other hosts");
+  const std::string crontab = recipe_crontab("Retries on other hosts", "--attempts 3");
   const std::string zone = NightlyZones().first_night();
   const auto start = [&] { return start_cron(sandbox, crontab, zone); };
   std::array hosts{start(), start(), start(), start()};
@@ -281,7 +287,8 @@ TEST_CASE("polling crontab: later runs are silent, except for one mail if the jo
   sandbox.install_stub("/srv/vacuum");
   const NightlyZones zones;
   const auto poll = [&sandbox](const std::string& zone) {
-    run_cron(sandbox, recipe_crontab("Catching up"), zone, 1, "db");
+    run_cron(sandbox, recipe_crontab("Catching up and retrying by polling", "--max-delay 1h"), zone,
+             1, "db");
   };
   poll(zones.first_night());
   poll(zones.first_morning());
@@ -303,7 +310,8 @@ TEST_CASE("polling crontab: one host retries a failed job until it succeeds") {
   sandbox.write("/srv/vacuum", "#!/bin/sh\nprintf x >> tries\n[ $(cat tries) = xx ]\n", 0755);
   const std::string zone = NightlyZones().first_night();
   for (const std::string tries : {"x", "xx", "xx"}) {
-    run_cron(sandbox, recipe_crontab("Catching up"), zone, 1, "db");
+    run_cron(sandbox, recipe_crontab("Catching up and retrying by polling", "--max-delay 1h"), zone,
+             1, "db");
     CHECK_SAFETY(sandbox.read("/srv/tries") == tries);
   }
   CHECK(sandbox.mail() == "");
@@ -318,11 +326,11 @@ TEST_CASE("preferred host: a delayed host runs the job only if the preferred one
   const NightlyZones zones;
   const std::string preferred = " redlock-run --schedule '30 2 * * *' report true";
   CHECK_EXIT(sandbox.shell("TZ=" + zones.first_night() + preferred).run(), exit_with(0));
-  run_cron(sandbox, recipe_crontab("A preferred host"), zones.first_night(), 1);
+  run_cron(sandbox, recipe_crontab("A preferred host", "sleep 60"), zones.first_night(), 1);
   CHECK(sandbox.ran() == "no lock: sleep [60]\n");
 
   sandbox.remove("/srv/ran");
-  run_cron(sandbox, recipe_crontab("A preferred host"), zones.second_night(), 2);
+  run_cron(sandbox, recipe_crontab("A preferred host", "sleep 60"), zones.second_night(), 2);
   CHECK(sandbox.ran() == "no lock: sleep [60]\nreport: report\n");
   CHECK(sandbox.mail() == "");
 }
@@ -334,10 +342,12 @@ TEST_CASE("warning status: rsync's status 24 is recorded as a success, and 23 as
   const NightlyZones zones;
   const Launch succeeded = sandbox.shell("redlock-run --history mirror --within 1h");
   sandbox.write("/usr/local/bin/rsync", "#!/bin/sh\nexit 23\n", 0755);
-  run_cron(sandbox, recipe_crontab("A warning status"), zones.first_night(), 2);
+  run_cron(sandbox, recipe_crontab("A warning status that counts as success", "rsync -a"),
+           zones.first_night(), 2);
   CHECK_EXIT(succeeded.run(), exit_with(1));
   sandbox.write("/usr/local/bin/rsync", "#!/bin/sh\nexit 24\n", 0755);
-  run_cron(sandbox, recipe_crontab("A warning status"), zones.second_night(), 2);
+  run_cron(sandbox, recipe_crontab("A warning status that counts as success", "rsync -a"),
+           zones.second_night(), 2);
   CHECK_EXIT(succeeded.run(), exit_with(0));
 }
 
@@ -348,8 +358,8 @@ TEST_CASE("ping service: one host sends the job's status, and a failed ping does
   sandbox.write("/usr/local/bin/curl",
                 "#!/bin/sh\nfor url; do :; done\necho $url >> /srv/ran\nexit 7\n", 0755);
   const NightlyZones zones;
-  const std::string crontab = recipe_crontab("Healthchecks");
-  const std::string url = values_in(crontab, "PING=").front();
+  const std::string crontab = recipe_crontab("Healthchecks and other ping services", "PING=");
+  const std::string url = value_in(crontab, "PING=");
   const Launch succeeded = sandbox.shell("redlock-run --history backup --within 1h");
   sandbox.write("/srv/backup", "#!/bin/sh\nexit 3\n", 0755);
   for (const long long requests : {2, 1}) run_cron(sandbox, crontab, zones.first_night(), requests);

@@ -31,9 +31,10 @@ redlock-run --history --json > "$file.json" &&
       .last_success // "1970-01-01T00:00:00Z" | fromdate)")' "$file.json" > "$file.new" &&
   mv "$file.new" "$file")script";
 
-/// The command in the last line of `crontab`.
+/// The command in the only line of `crontab` that runs redlock-run.
 std::string monitoring_command(const std::string& crontab) {
-  return crontab.substr(crontab.find("redlock-run "));
+  const std::string line = line_in(crontab, "redlock-run ");
+  return line.substr(line.find("redlock-run "));
 }
 
 /// The start of a command line for a daily job that was due two to three hours ago.
@@ -52,7 +53,7 @@ struct MonitoringHost {
   Launch shell(const std::string& script) const { return sandbox.shell(script); }
   Launch exporter() const {
     const std::string directory = "/var/lib/prometheus/node-exporter";
-    std::string script = monitoring_command(recipe("Prometheus").at(0));
+    std::string script = monitoring_command(recipe("Prometheus", "--metrics-file"));
     return shell(script.replace(script.find(directory), directory.size(), "/srv"));
   }
   std::string metrics() const { return sandbox.read("/srv/jobs.prom"); }
@@ -65,7 +66,7 @@ struct MonitoringHost {
 
   /// Checks that exactly `alerts` fire if the file stays unchanged for `minutes`.
   void check_alerts(const std::vector<std::string>& alerts, int minutes = 6) const {
-    std::string limits = recipe("Prometheus").at(1);
+    std::string limits = recipe("Prometheus", "record: redlock_job_max_age_seconds");
     const std::string example = "refresh";
     limits.replace(limits.find(example), example.size(), selected_job);
     sandbox.write("/srv/limits.yml", selected_job.empty() ? "" : limits);
@@ -99,7 +100,7 @@ TEST_CASE("monitoring: cron and Prometheus report an overdue job until it is pau
   SKIP_UNLESS(is_privileged());
   SKIP_UNLESS(has_program("promtool", "prometheus"));
   const MonitoringHost host(root_and_group_member());
-  const Launch check = host.shell(monitoring_command(guide("Monitor the jobs").at(0)));
+  const Launch check = host.shell(monitoring_command(guide("Monitor the jobs", "--remind 12h")));
   CHECK_EXIT(host.shell(run_due_earlier() + "healthy true").run(), exit_with(0));
   for (const char* name : {"report", "paused"})
     CHECK_EXIT(host.shell(run_due_earlier() + name + " false").run(), exit_with(1));
@@ -129,7 +130,7 @@ TEST_CASE("monitoring: cron and Prometheus report a job without a schedule until
   MonitoringHost host(root_and_group_member());
   host.selected_job = "refresh";
   CHECK_EXIT(host.shell("redlock-run unselected false").run(), exit_with(1));
-  const Launch check = host.shell(monitoring_command(guide("Monitor the jobs").at(1)));
+  const Launch check = host.shell(monitoring_command(guide("Monitor the jobs", "--within 26h")));
   CHECK_EXIT(host.shell("redlock-run refresh false").run(), exit_with(1));
   CHECK(contains(check.run().out, "refresh: no success recorded; last run 20"));
   host.export_metrics();
@@ -155,13 +156,13 @@ TEST_CASE("monitoring: Prometheus reports a selected name that no job has") {
 
 TEST_CASE("monitoring: the README and the guide have the same check") {
   CHECK(monitoring_command(readme_block("* * * * redlock-run -q --history")) ==
-        monitoring_command(guide("Monitor the jobs").at(0)));
+        monitoring_command(guide("Monitor the jobs", "--remind 12h")));
 }
 
 TEST_CASE("monitoring: the Nagios plugin reports OK, CRITICAL and UNKNOWN") {
   SKIP_UNLESS(is_privileged());
   const MonitoringHost host;
-  host.sandbox.write("/srv/plugin", recipe("Nagios").at(0), 0755);
+  host.sandbox.write("/srv/plugin", recipe("Nagios and Icinga", "CRITICAL: "), 0755);
   const Launch plugin = host.shell("./plugin");
   const auto check_result = [](const ProcessResult& result, int status, const std::string& start) {
     CHECK_EXIT(result, exit_with(status));

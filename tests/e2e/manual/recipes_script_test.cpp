@@ -18,7 +18,7 @@ TEST_CASE("a script with redlock-run in its first line is locked only if execute
   SKIP_UNLESS(is_privileged());
   Sandbox sandbox(root_and_group_member());
   sandbox.install_stub("/usr/local/bin/import-orders");
-  sandbox.write("/srv/nightly-import", recipe("Locking a whole script").at(0), 0755);
+  sandbox.write("/srv/nightly-import", recipe("Locking a whole script", "#!/usr/bin/env -S"), 0755);
   CHECK_EXIT(sandbox.shell("./nightly-import -w 'last week' ''").run(), exit_with(0));
   CHECK_EXIT(sandbox.shell("bash nightly-import").run(), exit_with(0));
   CHECK(sandbox.ran() == "import: import-orders [-w] [last week] []\nno lock: import-orders\n");
@@ -28,7 +28,7 @@ TEST_CASE("a self-locking script locks and keeps its arguments when run by path,
   SKIP_UNLESS(is_privileged());
   Sandbox sandbox(root_and_group_member());
   sandbox.install_stub("/usr/local/bin/import-orders");
-  sandbox.write("/srv/nightly-import", recipe("Locking a whole script").at(1), 0755);
+  sandbox.write("/srv/nightly-import", recipe("Locking a whole script", "--locked"), 0755);
   sandbox.write("/usr/local/bin/import-now", sandbox.read("/srv/nightly-import"), 0755);
   std::string expected;
   for (const char* call : {"./nightly-import", "import-now", "sh nightly-import"}) {
@@ -45,7 +45,7 @@ TEST_CASE("only the exported function runs under the lock, and its first error e
   for (const char* program : {"fetch-orders", "import-orders", "send-summary"}) {
     sandbox.install_stub(std::string("/usr/local/bin/") + program);
   }
-  sandbox.write("/srv/sync", recipe("Locking part of a script").at(0), 0755);
+  sandbox.write("/srv/sync", recipe("Locking part of a script", "export -f"), 0755);
   const Launch script = sandbox.launch({"./sync", "north america"});
   const std::string expected =
       "import: fetch-orders [--region] [north america]\nimport: import-orders\n"

@@ -1,6 +1,8 @@
 // Checks the set-up that all recipes share, and runs the examples in redlock-run(1) verbatim.
 #include <doctest/doctest.h>
 
+#include <algorithm>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -15,7 +17,7 @@ namespace redlock::test {
 namespace {
 
 TEST_CASE("every recipe has a test") {
-  const std::vector<std::string> tested{
+  const std::set<std::string> tested{
       // recipes_cron_test.cpp
       "A dispatcher that runs every minute", "cron.d and cron.daily", "Ansible and whenever",
       "Retries on other hosts", "Catching up and retrying by polling", "A preferred host",
@@ -37,17 +39,26 @@ TEST_CASE("every recipe has a test") {
       "Kubernetes CronJob in two clusters",
       // recipes_script_test.cpp
       "Replacing other lock wrappers"};
-  CHECK(recipe_titles() == tested);
+  const std::set<std::string> titles = recipe_titles();
+  for (const std::string& title : titles) {
+    CHECK_MESSAGE(tested.contains(title), "test the recipe '"
+                                              << title
+                                              << "', and add its heading to the list in this test");
+  }
+  for (const std::string& title : tested) {
+    CHECK_MESSAGE(titles.contains(title),
+                  "there is no recipe '" << title << "'; update the list in this test");
+  }
 }
 
 TEST_CASE("the recipes assume the README's configuration file") {
-  const std::string line = "redis = " + values_in(recipe_config(), "redis = ").front();
+  const std::string line = "redis = " + value_in(recipe_config(), "redis = ");
   CHECK(recipe_config() == "# /etc/redlock-run.conf\n" + line + "\nttl = auto\n");
-  CHECK(contains(readme_block("redis = "), line + "\nttl = auto'"));
+  CHECK(contains(readme_block("tee /etc/redlock-run.conf"), line + "\nttl = auto'"));
 }
 
 TEST_CASE("the README's timer has the command line of the recipe") {
-  CHECK(contains(recipe("Existing systemd timer").at(1), readme_block("ExecStart=")));
+  CHECK(contains(recipe("Existing systemd timer", "one-host.conf"), readme_block("ExecStart=")));
 }
 
 TEST_CASE("the shared set-up rejects a URL without the password, and users outside the group") {
@@ -67,7 +78,7 @@ TEST_CASE("cooldown: the lock is retained for 5 minutes after a failure and 54 a
   SKIP_UNLESS(is_privileged());
   Sandbox sandbox(root_and_group_member());
   sandbox.write("/srv/refresh", "#!/bin/sh\necho attempt >> /srv/ran\n[ -e repaired ]\n", 0755);
-  const Launch job = sandbox.shell(recipe("Jobs without a fixed schedule").at(0));
+  const Launch job = sandbox.shell(recipe("Jobs without a fixed schedule", "--once-per 1h"));
   const auto minutes_left = [&] {
     return (sandbox.server().pttl("lock:refresh") + 30'000) / 60'000;
   };
@@ -87,13 +98,16 @@ TEST_CASE("the man page's examples work as documented") {
   const Sandbox sandbox(root_and_group_member());
   sandbox.install_stub("/srv/deploy.sh");
   sandbox.install_stub("/srv/migrate");
-  for (const std::string& example : man_examples()) {
+  INFO("this test runs every example under 'Examples'; add the stub and the result of a new one");
+  for (const std::string& example : every_code_block(kReferencePage, "Examples")) {
     CAPTURE(example);
     if (contains(example, "\n30 2 * * * ")) continue;  // see recipes_cron_test.cpp
     CHECK_EXIT(sandbox.shell(example).run(), exit_with(0));
   }
-  CHECK(sandbox.ran() == "deploy: deploy.sh [production]\nmigrate: migrate\n");
-  const std::string upgrade = code_block("man/redlock-run-limits.7.md", "redlock-run --version");
+  std::vector<std::string> ran = lines_of(sandbox.ran());
+  std::ranges::sort(ran);
+  CHECK(ran == std::vector<std::string>{"deploy: deploy.sh [production]", "migrate: migrate"});
+  const std::string upgrade = code_block(kLimitsPage, "Upgrading", "redlock-run --version");
   CHECK_EXIT(sandbox.launch({"sh", "-ec", upgrade}).run(), exit_with(0));
 }
 

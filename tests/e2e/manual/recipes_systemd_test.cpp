@@ -4,7 +4,6 @@
 #include <ctime>
 #include <filesystem>
 #include <string>
-#include <vector>
 
 #include "e2e/manual/recipes_prefork.h"
 #include "e2e/recipes_zone.h"
@@ -39,11 +38,24 @@ std::string drop_in_path(const std::string& unit, const std::string& name) {
 
 /// The code blocks of the timer recipe.
 struct TimerRecipe {
-  std::vector<std::string> blocks = recipe("systemd timer");
-  std::string install = blocks.at(0);
-  std::string drop_ins = blocks.at(1);
-  std::string enable = blocks.at(2);
+  std::string install = recipe("systemd timer", "install -D report");
+  std::string drop_ins = recipe("systemd timer", "when.conf");
+  std::string enable = recipe("systemd timer", "enable --now");
 };
+
+/// The code blocks of the recipe for an existing timer.
+struct ExistingTimerRecipe {
+  std::string units = recipe("Existing systemd timer", "# /usr/lib/systemd/system/");
+  std::string drop_in = recipe("Existing systemd timer", "one-host.conf");
+  std::string several_commands = recipe("Existing systemd timer", "ExecStartPre=");
+  std::string retries = recipe("Existing systemd timer", "Restart=on-failure");
+};
+
+/// `units` with `options` at the end of REDLOCK_OPTIONS.
+std::string with_unit_options(std::string units, const std::string& options) {
+  const std::string line = line_in(units, "REDLOCK_OPTIONS=");
+  return units.insert(units.find(line) + line.rfind('"'), " " + options);
+}
 
 /// `units` without their line User=app if the sandbox runs its jobs as root.
 std::string for_user_of(const Sandbox& sandbox, std::string units) {
@@ -174,9 +186,8 @@ TEST_CASE("systemd service: with --attempts and -w in the drop-in, a waiting hos
   SKIP_UNLESS(is_privileged());
   SKIP_UNLESS(has_program("systemctl", "systemd"));
   Sandbox sandbox("root");
-  std::string files = for_user_of(sandbox, TimerRecipe().drop_ins);
-  files.insert(files.rfind('"'), " --attempts 3 -w 2h");
-  write_files(sandbox, files);
+  write_files(sandbox, with_unit_options(for_user_of(sandbox, TimerRecipe().drop_ins),
+                                         "--attempts 3 -w 2h"));
   set_report_zone(sandbox, NightlyZones().first_night());
   sandbox.write("/etc/redlock-run/report",
                 "#!/bin/sh\n[ ! -e /srv/ran ] || exec echo retry >> /srv/ran\n"
@@ -254,9 +265,9 @@ class CleanupTimer {
  public:
   CleanupTimer() {
     set_zone(sandbox, kCleanupService, NightlyZones().first_morning());
-    for (const auto& [path, content] : files_in(blocks.at(0)))
+    for (const auto& [path, content] : files_in(blocks.units))
       sandbox.write("/usr/local" + path.substr(std::string("/usr").size()), content);
-    write_files(sandbox, blocks.at(1));
+    write_files(sandbox, blocks.drop_in);
     for (const std::string program : {"prepare", "cleanup", "notify"}) {
       sandbox.write("/usr/local/bin/" + program,
                     "#!/bin/sh\necho $(id -un): ${0##*/} $* >> /srv/log\n[ ! -e /srv/broken ]\n",
@@ -266,11 +277,11 @@ class CleanupTimer {
 
   /// Adds `lines` to the section [Service] of the drop-in.
   void add(const std::string& lines) const {
-    const auto [path, content] = files_in(blocks.at(1)).at(0);
-    sandbox.write(path, content + "\n" + lines);
+    const std::string path = drop_in_path(kCleanupService, "one-host");
+    sandbox.write(path, file_in(blocks.drop_in, path) + "\n" + lines);
   }
 
-  const std::vector<std::string> blocks = recipe("Existing systemd timer");
+  const ExistingTimerRecipe blocks;
   Sandbox sandbox{"root"};
 };
 
@@ -303,7 +314,7 @@ TEST_CASE("existing timer: several Exec lines run on one host, and a failure is 
   Sandbox& sandbox = timer.sandbox;
   sandbox.write(drop_in_path(kCleanupService, "hooks"),
                 "[Service]\nExecStartPre=prepare\nExecStartPost=notify\n");
-  timer.add(timer.blocks.at(2));
+  timer.add(timer.blocks.several_commands);
   const SystemdHost first(sandbox);
   const SystemdHost second(sandbox);
   first.systemctl("start app-cleanup");
@@ -335,7 +346,7 @@ TEST_CASE("existing timer: with retries, the units stay failed after the last at
   SKIP_UNLESS(is_privileged());
   SKIP_UNLESS(has_program("systemctl", "systemd"));
   const CleanupTimer timer;
-  timer.add(timer.blocks.at(3));
+  timer.add(timer.blocks.retries);
   timer.sandbox.write("/srv/broken", "");
   check_failed_after_retries(timer.sandbox, kCleanupService);
 }
@@ -345,10 +356,10 @@ TEST_CASE("systemd timer: with retries, the units stay failed after the last att
   SKIP_UNLESS(has_program("systemctl", "systemd"));
   Sandbox sandbox("root");
   install_report(sandbox, "#!/bin/sh\necho attempt >> /srv/log\nexit 1\n");
-  std::string files = for_user_of(sandbox, TimerRecipe().drop_ins);
-  files.insert(files.rfind('"'), " -E 75 --attempts 3 -w 2h");
-  const std::string retries = recipe("Existing systemd timer").at(3);
-  write_files(sandbox, files + retries.substr(retries.find("Restart=")));
+  const std::string path = drop_in_path(kReportService, "schedule");
+  const std::string retries = ExistingTimerRecipe().retries;
+  sandbox.write(path, with_unit_options(sandbox.read(path), "-E 75 --attempts 3 -w 2h") +
+                          retries.substr(retries.find("Restart=")));
   set_report_zone(sandbox, NightlyZones().first_night());
   check_failed_after_retries(sandbox, kReportService);
 }
@@ -381,7 +392,7 @@ TEST_CASE("leader election: the standby takes over, and the former leader become
   SKIP_UNLESS(is_privileged());
   SKIP_UNLESS(has_program("systemctl", "systemd"));
   Sandbox sandbox(root_and_group_member());
-  write_files(sandbox, for_user_of(sandbox, recipe("Leader election").at(0)));
+  write_files(sandbox, for_user_of(sandbox, recipe("Leader election", "scheduler.service")));
   sandbox.write("/usr/local/bin/scheduler", prefork_script("$REDLOCK_NAME"), 0755);
   const SystemdHost first(sandbox);
   const SystemdHost second(sandbox);

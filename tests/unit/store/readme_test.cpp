@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -15,7 +16,6 @@
 #include "store/occurrences.h"
 #include "store/pause.h"
 #include "support/document.h"
-#include "support/markdown.h"
 
 TEST_SUITE_BEGIN("store.readme");
 
@@ -45,17 +45,10 @@ std::string stored_bytes(std::string text) {
   return text;
 }
 
-/// Every code block of the README, in order.
-std::vector<Example> read_examples() {
-  std::vector<Example> examples;
-  for (const auto& section : test::markdown_sections(test::source_text("src/store/README.md"))) {
-    for (std::string_view block : section.code_blocks) {
-      const std::string key(take_field(block, "\n"));
-      while (block.ends_with('\n')) block.remove_suffix(1);
-      examples.push_back({key, stored_bytes(std::string(block) + '\n')});
-    }
-  }
-  return examples;
+Example parse_example(std::string_view block) {
+  const std::string key(take_field(block, "\n"));
+  while (block.ends_with('\n')) block.remove_suffix(1);
+  return {key, stored_bytes(std::string(block) + '\n')};
 }
 
 redis::Reply text_reply(std::string text) {
@@ -238,14 +231,26 @@ void check_pause_by_glob(const Example& example) {
 }
 
 TEST_CASE("each example has the documented key and meaning") {
-  // In the order of the README. A new example needs a check here.
-  const std::vector checks{check_token,  check_counter, check_queue,         check_history,
-                           check_record, check_archive, check_pause_by_name, check_pause_by_glob};
-  const std::vector<Example> examples = read_examples();
-  REQUIRE(examples.size() == checks.size());
-  for (std::size_t i = 0; i < checks.size(); ++i) {
-    CAPTURE(examples[i].key);
-    checks[i](examples[i]);
+  const std::string page = "src/store/README.md";
+  std::multiset<std::string> unchecked = test::every_code_block(page, test::kWholePage);
+  const auto check = [&](const char* heading, const char* text,
+                         void (*check_example)(const Example&)) {
+    const std::string block = test::code_block(page, heading, text);
+    unchecked.erase(block);
+    const Example example = parse_example(block);
+    CAPTURE(example.key);
+    check_example(example);
+  };
+  check("Lock, fencing counter and wait queue", "lock:backup\n", check_token);
+  check("Lock, fencing counter and wait queue", "}:fence\n", check_counter);
+  check("Lock, fencing counter and wait queue", "}:waiters\n", check_queue);
+  check("History", "}:history{", check_history);
+  check("Occurrence record", "}:once{", check_record);
+  check("Occurrence record", "}:archive/", check_archive);
+  check("Pause", "lock:backup\n", check_pause_by_name);
+  check("Pause", "}:pause{", check_pause_by_glob);
+  for (const std::string& block : unchecked) {
+    FAIL_CHECK("add a check to this test for the example:\n" << block);
   }
 }
 

@@ -1,0 +1,63 @@
+// Compares every transcript in the README and the manual with the real program. The format and the
+// rule for varying values are in support/transcript.h.
+#include <doctest/doctest.h>
+
+#include <map>
+#include <string>
+
+#include "e2e/manual/transcript_hosts.h"
+#include "e2e/virtual_time.h"
+#include "support/document.h"
+#include "support/requirements.h"
+
+TEST_SUITE_BEGIN("documents");
+
+namespace redlock::test {
+namespace {
+
+/// Three jobs have succeeded 25 minutes ago, of which orders was due again. A fourth is running.
+void prepare_four_jobs(TranscriptHosts& hosts) {
+  hosts.runner.run("web1", "redlock-run --schedule '*/5 * * * *' orders true");
+  hosts.runner.run("web2", "redlock-run --schedule '30 2 * * *' nightly true");
+  hosts.runner.run("web3", "redlock-run --schedule '30 2 * * 1' invoices true");
+  hosts.time.advance_to(25 * VirtualTime::kMinute);
+  hosts.runner.start("web3", "redlock-run --schedule '55 * * * *' backup sleep 600");
+}
+
+void prepare_hung_job(TranscriptHosts& hosts) {
+  hosts.runner.start("web2", "redlock-run --schedule '30 2 * * *' nightly sleep 600");
+}
+
+TEST_CASE("every transcript shows what the program prints") {
+  SKIP_UNLESS(is_privileged());
+  // Only a transcript that depends on earlier runs or on files needs an entry.
+  const std::map<std::string, void (*)(TranscriptHosts&)> preparations{
+      {transcript(kReadme, kWholePage, "\norders "), prepare_four_jobs},
+      {transcript(kGuidePage, "Stop a hung job", "--status nightly"), prepare_hung_job},
+  };
+  for (const std::string& page : user_documents()) {
+    for (const std::string& block : every_transcript(page, kWholePage)) {
+      TranscriptHosts hosts;
+      if (preparations.contains(block)) preparations.at(block)(hosts);
+      const std::string difference = hosts.runner.difference(block);
+      CHECK_MESSAGE(difference.empty(), page << ": " << difference
+                                             << "Correct the transcript, or add the state that it "
+                                                "needs to the preparations in this test.");
+    }
+  }
+}
+
+TEST_CASE("the README shows the first mail of its check") {
+  SKIP_UNLESS(is_privileged());
+  TranscriptHosts hosts;
+  prepare_four_jobs(hosts);
+  const std::string command = value_in(readme_block("--remind 12h"), "*/15 * * * * ");
+  // The pipe stands for cron, which gives the check no terminal.
+  const std::string mail = readme_block("this check has no earlier state");
+  CHECK(hosts.runner.difference("$ " + command + " 2>&1 | cat\n" + mail) == "");
+}
+
+}  // namespace
+}  // namespace redlock::test
+
+TEST_SUITE_END();
