@@ -37,6 +37,13 @@ inline const std::string kInvalidValue = "does not contain a valid";
 // redis/errors.cpp
 inline const std::string kRequiresPassword = "requires a password";
 
+// report/acquire_logger.cpp
+inline const std::string kWaitingFor = "waiting for ";
+inline const std::string kWaitingUpTo = "waiting up to ";
+
+// report/command_logger.cpp and report/occurrence_text.cpp
+inline const std::string kTerminatedBy = "terminated by ";
+
 // report/holder_text.cpp
 inline const std::string kHeldBy = "held by ";
 inline const std::string kPausedBy = "paused by ";
@@ -48,6 +55,10 @@ inline const std::string kRepeatedStartSkipped = "repeated start skipped";
 inline const std::string kTakenByOtherWork = "the lock is taken by other work";
 inline const std::string kWasSkipped = "was skipped";
 
+// report/lease_logger.cpp
+inline const std::string kLeaseLost = "lease lost";
+inline const std::string kNotReleased = "not released";
+
 // report/occurrence_text.cpp
 inline const std::string kAlreadyDone = "already done";
 inline const std::string kExitedWithStatus = "exited with status ";
@@ -55,13 +66,6 @@ inline const std::string kRecordedNoResult = "recorded no result";
 
 // report/replace_file.cpp
 inline const std::string kCannotWrite = "cannot write ";
-
-// report/run_logger.cpp
-inline const std::string kLeaseLost = "lease lost";
-inline const std::string kNotReleased = "not released";
-inline const std::string kTerminatedBy = "terminated by ";
-inline const std::string kWaitingFor = "waiting for ";
-inline const std::string kWaitingUpTo = "waiting up to ";
 
 // Any request that has timed out; see redis/query.cpp and report/server_warnings.cpp.
 inline const std::string kNoReply = "no reply";

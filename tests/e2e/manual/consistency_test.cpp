@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cctype>
 #include <filesystem>
+#include <regex>
 #include <set>
 #include <sstream>
 #include <string>
@@ -33,6 +34,21 @@ MarkdownSection section_of(const std::string& page, const std::string& heading) 
   return {};
 }
 
+/// Replaces the constants of support/phrases.h in `source` with their literals, and joins literals
+/// that are added to each other.
+std::string with_phrases_expanded(std::string source) {
+  if (!contains(source, "phrase::")) return source;
+  const std::regex definition(R"(inline const std::string (k\w+) = (".*");)");
+  for (const std::string& line : lines_of(source_text("tests/support/phrases.h"))) {
+    std::smatch match;
+    if (!std::regex_match(line, match, definition)) continue;
+    const std::string name = "phrase::" + match.str(1);
+    for (std::size_t at = 0; (at = source.find(name, at)) != std::string::npos;)
+      source.replace(at, name.size(), match.str(2));
+  }
+  return std::regex_replace(source, std::regex(R"("\s+\+\s+")"), "");
+}
+
 /// The string literals in the statements of the end-to-end tests, one on each line. Names of tests
 /// and checks that a text is absent are left out.
 std::string expected_texts() {
@@ -41,7 +57,7 @@ std::string expected_texts() {
        std::filesystem::recursive_directory_iterator(RR_SOURCE_DIR "/tests/e2e")) {
     // The differential test lists messages that it tolerates, but does not provoke them.
     if (file.is_directory() || file.path().parent_path().filename() == "differential") continue;
-    for (const std::string& line : lines_of(read_file(file.path()))) {
+    for (const std::string& line : lines_of(with_phrases_expanded(read_file(file.path())))) {
       const auto has = [&line](const char* word) { return contains(line, word); };
       if (has("TEST_CASE") || has("SUBCASE") || has("!contains") || has("_FALSE")) continue;
       for (std::string_view rest = line; !rest.empty();) {
@@ -209,7 +225,8 @@ TEST_CASE("the changelog has an entry for the program's version") {
 
 TEST_CASE("links lead to existing files and headings in the source tree") {
   for (const std::string& path : user_documents()) CHECK(check_links(RR_SOURCE_DIR "/" + path) > 0);
-  for (const std::string path : {"CHANGELOG.md", "src/README.md", "tests/README.md"}) {
+  for (const std::string path :
+       {"CHANGELOG.md", ".github/CONTRIBUTING.md", "src/README.md", "tests/README.md"}) {
     check_links(RR_SOURCE_DIR "/" + path);
   }
 }

@@ -12,6 +12,7 @@
 #include "e2e/virtual_time.h"
 #include "support/document.h"
 #include "support/lock_run.h"
+#include "support/phrases.h"
 #include "support/requirements.h"
 #include "support/sandbox.h"
 
@@ -85,7 +86,7 @@ TEST_CASE("guide: a job is rerun after a failure, after a success and during a c
   CHECK(contains(exhausted.err, "no attempts left"));
   run_procedure(sandbox, forget);
   CHECK_EXIT(rerun.run(), exit_with(0));
-  CHECK(contains(rerun.run().err, "already done"));
+  CHECK(contains(rerun.run().err, phrase::kAlreadyDone));
   CHECK(sandbox.ran() == "nightly: report\n");
 
   run_procedure(sandbox, forget + "redlock-run --once-per 1h nightly true");
@@ -205,7 +206,7 @@ TEST_CASE("guide: a changed schedule is stored without running the job") {
   const ProcessResult stored =
       sandbox.shell(zone + guide("Change a schedule", "--max-delay 1s")).run();
   CHECK_EXIT(stored, exit_with(75));
-  CHECK(contains(stored.err, "was skipped"));
+  CHECK(contains(stored.err, phrase::kWasSkipped));
   CHECK(sandbox.ran() == "");
   CHECK(contains(run_procedure(sandbox, "redlock-run --status nightly"), "schedule '0 4 * * *'"));
   const auto job =

@@ -10,6 +10,7 @@
 #include "e2e/recipes_zone.h"
 #include "support/document.h"
 #include "support/lock_run.h"
+#include "support/phrases.h"
 #include "support/process.h"
 #include "support/requirements.h"
 #include "support/sandbox.h"
@@ -297,7 +298,7 @@ TEST_CASE("polling crontab: later runs are silent, except for one mail if the jo
   CHECK_EXIT(sandbox.shell("redlock-run --yes --forget vacuum").run(), exit_with(0));
   poll(zones.first_morning());
   const std::string mail = sandbox.mail();
-  CHECK(contains(mail, "did not start within"));
+  CHECK(contains(mail, phrase::kDidNotStartWithin));
   poll(zones.first_morning());
   CHECK(sandbox.mail() == mail);
   CHECK(sandbox.ran() == "vacuum: vacuum\n");

@@ -9,6 +9,7 @@
 
 #include "support/document.h"
 #include "support/lock_run.h"
+#include "support/phrases.h"
 #include "support/requirements.h"
 #include "support/sandbox.h"
 
@@ -107,7 +108,7 @@ TEST_CASE("monitoring: cron and Prometheus report an overdue job until it is pau
   CHECK_EXIT(host.shell("redlock-run --pause 1h paused").run(), exit_with(0));
   const ProcessResult overdue = check.run();
   CHECK_EXIT(overdue, exit_with(1));
-  CHECK(overdue.out.starts_with("report: overdue by "));
+  CHECK(overdue.out.starts_with("report: " + phrase::kOverdueBy));
   CHECK(std::ranges::count(overdue.out, '\n') == 1);
   CHECK(contains(overdue.err, "it covers 3 jobs"));
   const ProcessResult repeated = check.run();
@@ -132,7 +133,8 @@ TEST_CASE("monitoring: cron and Prometheus report a job without a schedule until
   CHECK_EXIT(host.shell("redlock-run unselected false").run(), exit_with(1));
   const Launch check = host.shell(monitoring_command(guide("Monitor the jobs", "--within 26h")));
   CHECK_EXIT(host.shell("redlock-run refresh false").run(), exit_with(1));
-  CHECK(contains(check.run().out, "refresh: no success recorded; last run 20"));
+  CHECK(contains(check.run().out,
+                 "refresh: " + phrase::kNoSuccessRecorded + "; " + phrase::kLastRun + "20"));
   host.export_metrics();
   host.check_alerts({R"(alertname="JobWithoutSuccess",name="refresh")"});
 
@@ -171,7 +173,7 @@ TEST_CASE("monitoring: the Nagios plugin reports OK, CRITICAL and UNKNOWN") {
   CHECK_EXIT(host.shell(run_due_earlier() + "healthy true").run(), exit_with(0));
   check_result(plugin.run(), 0, "OK: ");
   CHECK_EXIT(host.shell(run_due_earlier() + "report false").run(), exit_with(1));
-  check_result(plugin.run(), 2, "CRITICAL: report: overdue by ");
+  check_result(plugin.run(), 2, "CRITICAL: report: " + phrase::kOverdueBy);
   check_result(Launch(plugin).env("REDLOCK_RUN_REDIS", "redis://lock-1").run(), 3, "UNKNOWN: ");
 }
 

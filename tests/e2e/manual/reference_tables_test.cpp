@@ -14,6 +14,7 @@
 #include "e2e/virtual_time.h"
 #include "support/document.h"
 #include "support/markdown.h"
+#include "support/phrases.h"
 
 TEST_SUITE_BEGIN("documents");
 
@@ -251,7 +252,7 @@ std::int64_t announced_wait(Run& run) {
   std::optional<Duration> limit;
   REQUIRE(wait_until([&] {
     const bool has_ended = run.ended();
-    limit = limit_after("waiting up to ");
+    limit = limit_after(phrase::kWaitingUpTo);
     if (!limit) limit = limit_after("s of ");
     return limit || has_ended;
   }));

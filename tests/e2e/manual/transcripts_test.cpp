@@ -8,6 +8,7 @@
 #include "e2e/manual/transcript_hosts.h"
 #include "e2e/virtual_time.h"
 #include "support/document.h"
+#include "support/phrases.h"
 #include "support/requirements.h"
 
 TEST_SUITE_BEGIN("documents");
@@ -53,7 +54,7 @@ TEST_CASE("the README shows the first mail of its check") {
   prepare_four_jobs(hosts);
   const std::string command = value_in(readme_block("--remind 12h"), "*/15 * * * * ");
   // The pipe stands for cron, which gives the check no terminal.
-  const std::string mail = readme_block("this check has no earlier state");
+  const std::string mail = readme_block(phrase::kNoEarlierState);
   CHECK(hosts.runner.difference("$ " + command + " 2>&1 | cat\n" + mail) == "");
 }
 
