@@ -244,7 +244,7 @@ TEST_CASE("each example of daylight saving time is due as listed") {
 /// The limit in "waiting up to 4m59s for the server" or "waiting for 1.0s of 1m00s", in seconds. It
 /// is 0 if the run has given up without such a message.
 std::int64_t announced_wait(Run& run) {
-  const auto limit_after = [&run](const char* text) {
+  const auto limit_after = [&run](const std::string& text) {
     const Words parts = split(run.err(), text);
     if (parts.size() == 1) return std::optional<Duration>();
     return parse_duration(parts[1].substr(0, parts[1].find_first_of(" :")));
