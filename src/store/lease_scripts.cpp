@@ -24,135 +24,206 @@ using redis::Failure;
 using redis::Reply;
 using scripts::Code;
 
-/// The argument `pause_check` of lua/lib/acquire.lua.
-const char* pause_argument(const Request& request) {
-  if (!request.checks_pause) return "granted";
-  if (request.reads_pause()) return "read";
-  return request.pause >= PauseCheck::migrating ? "migrating" : "skip";
-}
+using Words = std::vector<std::string>;
 
-/// The argument `min_uptime` of lua/lib/acquire.lua.
-std::string min_uptime_argument(const LeaseParameters& lease, bool heals) {
-  const std::int64_t ms = lease.min_uptime.ms();
-  // Rounds up and adds 1 s, because the uptime that Redis reports may be up to 1 s too large.
-  if (ms > 0 && !heals) return std::to_string((ms + 999) / 1000 + 1);
-  return lease.multiple_servers ? "0" : "";
-}
+/// The keys and arguments of one request. Each function returns the value for the upper-case name
+/// in store/lua, where its format is described. For optional keys, see store/scripts.h.
+struct ScriptValues {
+  const LeaseParameters& lease;
+  const Request& request;
 
-/// KEEP_MS for lua/lib/release.lua: "" deletes the key, "all" leaves it, a number retains it.
-std::string keep_argument(const core::Request& request) {
-  if (request.keep.is_infinite()) return "all";
-  return request.keep > Duration() ? std::to_string(request.keep.ms() + 1) : "";
-}
+  bool heals() const { return request.kind == RequestKind::heal; }
+  bool has_only_pause_key() const {
+    return request.pause == PauseCheck::alone && !lease.outer_fence;
+  }
+  bool has_history() const { return request.history != HistoryKey::none && !has_only_pause_key(); }
+  /// Only a renewal raises the counter; the acquire or heal of a nested run does not.
+  bool raises_counter() const {
+    return request.kind == RequestKind::renew && request.fence != FencingToken();
+  }
 
-/// Returns the history key to pass, or without a history the lock key, which the ACL surely allows.
-std::string history_argument(const LeaseParameters& lease, const Request& request) {
-  if (request.history == HistoryKey::none) return lease.key_of(request.attempt).get();
-  return history_key(lease.key, request.history);
-}
+  /// `key`, unless a slot migration leaves an acquire only the pause key.
+  std::string reachable(const std::string& key) const {
+    return has_only_pause_key() ? store::pause_key(lease.key) : key;
+  }
+  std::string lock_key() const { return reachable(lease.key_of(request.attempt).get()); }
+  std::string history_key() const {
+    return has_history() ? store::history_key(lease.key, request.history) : lock_key();
+  }
+  std::string fence_key() const {
+    return reachable(store::fence_key(lease.key_of(request.attempt)));
+  }
+  std::string pause_key() const {
+    return request.reads_pause() ? store::pause_key(lease.key) : lock_key();
+  }
+  std::string queue_key() const { return waiters_key(lease.key); }
+  std::string record_key() const { return occurrence_key(lease.key); }
+  /// Appends ARCHIVE_KEY, if the request uses it.
+  Words with_archive_key(Words keys) const {
+    if (request.archives) keys.push_back(archive_key(lease.key, lease.occurrence));
+    return keys;
+  }
+  Words with_slot_keys(Words keys) const {
+    for (const LockKey& slot : lease.slots) keys.push_back(reachable(slot.get()));
+    return keys;
+  }
 
-std::string ttl_argument(const LeaseParameters& lease, const Request& request) {
-  return std::to_string(std::max(lease.ttl, request.keep).ms());
-}
+  std::string token() const { return lease.token(request.attempt).get(); }
+  std::string ttl_ms() const { return std::to_string(std::max(lease.ttl, request.keep).ms()); }
+  std::string min_fence() const {
+    // A heal raises the counter to at least COMMAND's fencing token, regardless of the clock.
+    if (heals()) return std::to_string(request.fence.get());
+    return std::to_string(lease.wall_ms(request.attempt));
+  }
+  std::string min_uptime() const {
+    const std::int64_t ms = lease.min_uptime.ms();
+    // Rounds up and adds 1 s, because the uptime that Redis reports may be up to 1 s too large.
+    if (ms > 0 && !heals()) return std::to_string((ms + 999) / 1000 + 1);
+    return lease.multiple_servers ? "0" : "";
+  }
+  std::string pause_check() const {
+    if (!request.checks_pause) return "granted";
+    if (request.reads_pause()) return "read";
+    return request.pause >= PauseCheck::migrating ? "migrating" : "skip";
+  }
+  std::string uses_history() const { return has_history() ? "1" : "0"; }
+  std::string fence() const { return raises_counter() ? std::to_string(request.fence.get()) : "0"; }
+  std::string joined() const { return lease.outer_fence ? "1" : "0"; }
+  std::string keep_ms() const {
+    if (request.keep.is_infinite()) return "all";
+    return request.keep > Duration() ? std::to_string(request.keep.ms() + 1) : "";
+  }
+  std::string result() const {
+    if (!has_history()) return "";
+    return request.end ? format_run_end(*request.end) : "discard";
+  }
+  /// SLOT for acquire_slot.lua.
+  std::string slot_suffix() const {
+    return "#" + std::to_string(lease.slot_of(request.attempt) + 1);
+  }
+  /// SLOT for lib/notify.lua.
+  std::string notified_slot() const {
+    return lease.has_slots() ? ":" + std::to_string(lease.slot_of(request.attempt)) : "";
+  }
 
-/// Builds the EVAL of `script`, adding the keys and arguments of lua/lib/occurrence.lua and `last`.
-Command with_occurrence(const LeaseParameters& lease, const char* script,
-                        std::vector<std::string> keys, std::vector<std::string> arguments,
-                        const Request& request, const std::string& last = "") {
-  std::optional<core::Start> start = request.start;
-  if (start && start->token.empty()) {
-    StartDetails details = lease.details;
-    if (request.end) {
-      details.took_ms = request.end->took.ms();
-      details.forwarded_signal = request.end->verdict.forwarded_signal;
+  std::string occurrence() const { return encode_occurrence(lease.occurrence); }
+  std::string start() const {
+    if (!request.start) return "";
+    core::Start stored = *request.start;
+    if (stored.token.empty()) {
+      StartDetails details = lease.details;
+      if (request.end) {
+        details.took_ms = request.end->took.ms();
+        details.forwarded_signal = request.end->verdict.forwarded_signal;
+      }
+      stored.token = with_details(lease.token(stored.attempt).get(), details);
     }
-    start->token = with_details(lease.token(start->attempt).get(), details);
+    return format_start(stored);
   }
-  keys.resize(5, occurrence_key(lease.key));
-  keys.push_back(request.archives ? archive_key(lease.key, lease.occurrence) : keys.back());
-  arguments.resize(4);
-  arguments.insert(arguments.end(),
-                   {encode_occurrence(lease.occurrence), start ? format_start(*start) : "", last});
-  return redis::eval_command(script, keys, arguments);
+  std::string limit() const {
+    return request.reads_only ? "-1" : std::to_string(request.max_starts);
+  }
+  std::string schedule() const { return format_schedule(lease.details); }
+  std::string owner() const {
+    return lease.may_have_twin ? std::to_string(stable_hash(lease.key.get())) : "";
+  }
+  std::string occurrence_channel() const {
+    return request.notifies_all ? store::occurrence_channel(lease) : "";
+  }
+};
+
+// --- one function for each script, with the keys and arguments in the order of its source --------
+
+Command call_acquire(const ScriptValues& v) {
+  // Four values share one argument, because this request is limited to ten; see lua/acquire.lua.
+  const std::string options =
+      fmt::format("{}:{}:{}:{}", v.min_fence(), v.min_uptime(), v.pause_check(), v.uses_history());
+  return redis::eval_command(scripts::kAcquire,
+                             {v.lock_key(), v.history_key(), v.fence_key(), v.pause_key()},
+                             {v.token(), v.ttl_ms(), options});
 }
 
-Command acquire_command(const LeaseParameters& lease, const Request& request) {
-  const LockKey& key = lease.key_of(request.attempt);
-  // A heal raises the counter to at least COMMAND's fencing token, regardless of the clock.
-  const bool heals = request.kind == RequestKind::heal;
-  const std::string min_fence =
-      heals ? std::to_string(request.fence.get()) : std::to_string(lease.wall_ms(request.attempt));
-  std::vector keys{key.get(), history_argument(lease, request), fence_key(key),
-                   request.reads_pause() ? pause_key(lease.key) : key.get()};
-  std::vector arguments{
-      lease.token(request.attempt).get(), ttl_argument(lease, request),
-      min_fence + ":" + min_uptime_argument(lease, heals) + ":" + pause_argument(request)};
-  const bool alone = request.pause == PauseCheck::alone;
-  if (alone) keys.assign(keys.size(), pause_key(lease.key));
-  if (request.reads_starts) {
-    Command command =
-        with_occurrence(lease, scripts::kAcquireOnce, keys, arguments, request,
-                        request.reads_only ? "-1" : std::to_string(request.max_starts));
-    if (!lease.details.schedule.empty() || lease.may_have_twin)
-      command.push_back(format_schedule(lease.details));
-    if (lease.may_have_twin) command.push_back(std::to_string(stable_hash(lease.key.get())));
-    return command;
-  }
-  if (!lease.has_slots()) return redis::eval_command(scripts::kAcquire, keys, arguments);
-  for (const LockKey& slot : lease.slots) keys.push_back(alone ? keys.front() : slot.get());
-  arguments.push_back("#" + std::to_string(lease.slot_of(request.attempt) + 1));
-  return redis::eval_command(scripts::kAcquireSlot, keys, arguments);
+Command call_acquire_slot(const ScriptValues& v) {
+  return redis::eval_command(
+      scripts::kAcquireSlot,
+      v.with_slot_keys({v.lock_key(), v.history_key(), v.fence_key(), v.pause_key()}),
+      {v.token(), v.ttl_ms(), v.min_fence(), v.min_uptime(), v.pause_check(), v.uses_history(),
+       v.slot_suffix()});
 }
 
-Command renew_command(const LeaseParameters& lease, const Request& request, FencingToken fence) {
-  const LockKey& key = lease.key_of(request.attempt);
-  std::vector keys{key.get()};
-  if (fence != FencingToken()) keys.push_back(fence_key(key));
-  std::vector arguments{lease.token(request.attempt).get(), ttl_argument(lease, request),
-                        std::to_string(fence.get())};
-  if (request.start) return with_occurrence(lease, scripts::kRenewOnce, keys, arguments, request);
-  if (lease.outer_fence) arguments.emplace_back("joined");
-  return redis::eval_command(scripts::kRenew, keys, arguments);
+Command call_acquire_once(const ScriptValues& v) {
+  return redis::eval_command(
+      scripts::kAcquireOnce,
+      v.with_archive_key(
+          {v.lock_key(), v.history_key(), v.fence_key(), v.pause_key(), v.record_key()}),
+      {v.token(), v.ttl_ms(), v.min_fence(), v.min_uptime(), v.pause_check(), v.uses_history(),
+       v.occurrence(), v.start(), v.limit(), v.schedule(), v.owner()});
 }
 
-Command release_command(const LeaseParameters& lease, const Request& request) {
-  if (request.start_only) return with_occurrence(lease, scripts::kRecordStart, {}, {}, request);
-  const std::string& key = lease.key_of(request.attempt).get();
-  const std::string history = history_argument(lease, request);
-  const std::string token = lease.token(request.attempt).get();
-  const std::string result = request.end ? format_run_end(*request.end) : "";
-  if (request.history_only) {
-    std::vector arguments{token};
-    if (request.history != HistoryKey::none) arguments.push_back(result);
-    return redis::eval_command(scripts::kRecordEnd, {history, history}, arguments);
-  }
-  std::vector keys{key, history};
-  std::vector arguments{token, keep_argument(request), result};
-  if (!request.hand_over) {
-    if (request.start)
-      return with_occurrence(lease, scripts::kReleaseOnce, keys, arguments, request);
-    return redis::eval_command(scripts::kRelease, keys, arguments);
-  }
-  keys.push_back(waiters_key(lease.key));
-  const std::uint32_t slot = lease.slot_of(request.attempt);
-  arguments.push_back(lease.has_slots() ? ":" + std::to_string(slot) : "");
-  if (!request.start && !request.notifies_all)
-    return redis::eval_command(scripts::kReleaseAndNotify, keys, arguments);
-  return with_occurrence(lease, scripts::kReleaseOnceAndNotify, keys, arguments, request,
-                         request.notifies_all ? occurrence_channel(lease) : "");
+Command call_renew(const ScriptValues& v) {
+  Words keys{v.lock_key()};
+  if (v.raises_counter()) keys.push_back(v.fence_key());
+  return redis::eval_command(scripts::kRenew, keys, {v.token(), v.ttl_ms(), v.fence(), v.joined()});
 }
 
-Command queue_command(const LeaseParameters& lease, const Request& request) {
-  // All waiters derive their score from the first slot's counter, so that scores are comparable.
-  const LockKey& first = lease.slots.front();
-  std::vector keys{first.get(), fence_key(first), waiters_key(lease.key)};
-  const std::vector arguments{lease.run_id, std::to_string(request.ticket)};
-  if (request.reads_pause()) keys.front() = pause_key(lease.key);
-  if (!lease.has_slots() || request.reads_pause())
-    return redis::eval_command(scripts::kQueue, keys, arguments);
-  for (const LockKey& slot : lease.slots) keys.push_back(slot.get());
-  return redis::eval_command(scripts::kQueueForSlots, keys, arguments);
+Command call_renew_once(const ScriptValues& v) {
+  const std::string counter = v.raises_counter() ? v.fence_key() : v.lock_key();
+  return redis::eval_command(scripts::kRenewOnce,
+                             v.with_archive_key({v.lock_key(), counter, v.record_key()}),
+                             {v.token(), v.ttl_ms(), v.fence(), v.occurrence(), v.start()});
 }
+
+Command call_release(const ScriptValues& v) {
+  return redis::eval_command(scripts::kRelease, {v.lock_key(), v.history_key()},
+                             {v.token(), v.keep_ms(), v.result()});
+}
+
+Command call_release_and_notify(const ScriptValues& v) {
+  return redis::eval_command(scripts::kReleaseAndNotify,
+                             {v.lock_key(), v.history_key(), v.queue_key()},
+                             {v.token(), v.keep_ms(), v.result(), v.notified_slot()});
+}
+
+Command call_release_once(const ScriptValues& v) {
+  return redis::eval_command(scripts::kReleaseOnce,
+                             v.with_archive_key({v.lock_key(), v.history_key(), v.record_key()}),
+                             {v.token(), v.keep_ms(), v.result(), v.occurrence(), v.start()});
+}
+
+Command call_release_once_and_notify(const ScriptValues& v) {
+  return redis::eval_command(
+      scripts::kReleaseOnceAndNotify,
+      v.with_archive_key({v.lock_key(), v.history_key(), v.queue_key(), v.record_key()}),
+      {v.token(), v.keep_ms(), v.result(), v.notified_slot(), v.occurrence(), v.start(),
+       v.occurrence_channel()});
+}
+
+Command call_record_start(const ScriptValues& v) {
+  return redis::eval_command(scripts::kRecordStart, v.with_archive_key({v.record_key()}),
+                             {v.occurrence(), v.start()});
+}
+
+Command call_record_end(const ScriptValues& v) {
+  return redis::eval_command(scripts::kRecordEnd, {v.history_key()}, {v.token(), v.result()});
+}
+
+// All waiters derive their score from the first slot's counter, so that scores are comparable.
+
+Command call_queue(const ScriptValues& v) {
+  const LockKey& first = v.lease.slots.front();
+  const std::string reported = v.request.reads_pause() ? v.pause_key() : first.get();
+  return redis::eval_command(scripts::kQueue, {reported, fence_key(first), v.queue_key()},
+                             {v.lease.run_id, std::to_string(v.request.ticket)});
+}
+
+Command call_queue_for_slots(const ScriptValues& v) {
+  const LockKey& first = v.lease.slots.front();
+  return redis::eval_command(scripts::kQueueForSlots,
+                             v.with_slot_keys({first.get(), fence_key(first), v.queue_key()}),
+                             {v.lease.run_id, std::to_string(v.request.ticket)});
+}
+
+// --- replies -------------------------------------------------------------------------------------
 
 Outcome make_outcome(ReplyCode reply_code, std::string reason = {}) {
   Outcome outcome;
@@ -339,17 +410,27 @@ ParsedReply parse_queue(const Reply& reply) {
 }  // namespace
 
 Command script_command(const LeaseParameters& lease, const Request& request) {
+  const ScriptValues values{lease, request};
   switch (request.kind) {
     case RequestKind::acquire:
     case RequestKind::heal:
-      return lease.outer_fence ? renew_command(lease, request, FencingToken())
-                               : acquire_command(lease, request);
+      if (!lease.outer_fence) {
+        if (request.reads_starts) return call_acquire_once(values);
+        return lease.has_slots() ? call_acquire_slot(values) : call_acquire(values);
+      }
+      [[fallthrough]];  // a nested run renews the outer lease instead
     case RequestKind::renew:
-      return renew_command(lease, request, request.fence);
+      return request.start ? call_renew_once(values) : call_renew(values);
     case RequestKind::release:
-      return release_command(lease, request);
+      if (request.start_only) return call_record_start(values);
+      if (request.history_only) return call_record_end(values);
+      if (!request.hand_over)
+        return request.start ? call_release_once(values) : call_release(values);
+      return request.start || request.notifies_all ? call_release_once_and_notify(values)
+                                                   : call_release_and_notify(values);
     case RequestKind::queue:
-      return queue_command(lease, request);
+      return lease.has_slots() && !request.reads_pause() ? call_queue_for_slots(values)
+                                                         : call_queue(values);
   }
   RR_UNREACHABLE();
 }

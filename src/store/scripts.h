@@ -5,6 +5,9 @@
 //   - No shebang line: with one, a server that is out of memory rejects even renewals and releases.
 //   - Tair's proxy rejects a script that contains PUBLISH or a key other than a literal KEYS[n].
 //     Slots and notifications therefore have separate scripts.
+// Each script names all its KEYS and ARGV at its top. An optional key that comes last is omitted.
+// Any other must keep its position for Tair, so the lock key stands in for it, which the ACL surely
+// allows. An argument then tells the script not to access it; no script compares keys.
 // src/README.md has the rules for portable Lua, and store/README.md the stored formats.
 #pragma once
 

@@ -2,9 +2,29 @@
 # kAcquireSlot, which store/scripts.h must declare. Every request sends its script in full, so the
 # source is compacted:
 #   - A line `--#include lib/NAME.lua` is replaced by that file, once per script.
+#   - A library does not use KEYS or ARGV. It lists the names that it needs in lines that start with
+#     `-- luacheck: read globals`, and the script must define them before its first include.
 #   - Comment lines and most optional whitespace are removed.
 #   - A top-level `local UPPER_CASE = VALUE` is inlined if VALUE is KEYS[n], ARGV[n] or an integer.
 #     This also satisfies proxies that require every key argument to be a literal KEYS[n].
+
+# Fails unless `library` takes its arguments by name, and the script in `file` defines those names.
+function(rr_check_lua_arguments file library)
+  file(READ "${file}" script)
+  string(FIND "${script}" "--#include " end)
+  string(SUBSTRING "${script}" 0 ${end} definitions)
+  file(READ "${library}" text)
+  if(text MATCHES "(KEYS|ARGV)\\[")
+    message(FATAL_ERROR "${library}: only a script may index ${CMAKE_MATCH_1}")
+  endif()
+  string(REGEX MATCHALL "luacheck: read globals[A-Z_ ]+" lines "${text}")
+  string(REGEX MATCHALL "[A-Z_]+" names "${lines}")
+  foreach(name IN LISTS names)
+    if(NOT definitions MATCHES "\nlocal ([A-Za-z_]+, )*${name}[ ,]")
+      message(FATAL_ERROR "${file}: define ${name}, which ${library} needs, before the includes")
+    endif()
+  endforeach()
+endfunction()
 
 # Sets `code` to the contents of `file`, with includes expanded and comments removed.
 function(rr_read_lua file)
@@ -15,6 +35,7 @@ function(rr_read_lua file)
     if(NOT CMAKE_MATCH_1 IN_LIST included)
       list(APPEND included "${CMAKE_MATCH_1}")
       file(READ "${CMAKE_MATCH_1}" library)
+      rr_check_lua_arguments("${file}" "${CMAKE_MATCH_1}")
     endif()
     # Replace only the first occurrence. The rest of its line remains as a comment.
     string(FIND "${code}" "--#include " start)

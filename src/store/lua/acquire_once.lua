@@ -5,20 +5,36 @@
 --   previous_run(), or ''
 --   with a schedule, the server's time in seconds since the epoch, or ''
 --   the result of record_start(), or ''
+
+-- luacheck: ignore 211/[%u_]+
+local LOCK_KEY = KEYS[1]
+local HISTORY_KEY = KEYS[2]
+local FENCE_KEY = KEYS[3]
+local PAUSE_KEY = KEYS[4]
+local RECORD_KEY = KEYS[5]
+local ARCHIVE_KEY = KEYS[6]
+local TOKEN = ARGV[1]
+local TTL_MS = ARGV[2]
+local MIN_FENCE = ARGV[3]
+local MIN_UPTIME = ARGV[4]
+local PAUSE_CHECK = ARGV[5]
+local USES_HISTORY = ARGV[6] == '1'
+local OCCURRENCE = ARGV[7]
+local START = ARGV[8]
+-- The lock is refused after this many starts by other runs, as a shortcut for core::is_exhausted.
+-- '0' means no limit, and '-1' always refuses it.
+local LIMIT = ARGV[9]
+-- The run's schedule, from store::format_schedule(), or '' without --schedule.
+local SCHEDULE = ARGV[10]
+-- A hash of the lock key if both KEY and {KEY} can exist, which share one record; otherwise ''.
+local OWNER = ARGV[11]
+
 --#include lib/common.lua
 --#include lib/history.lua
 --#include lib/acquire.lua
 --#include lib/record.lua
 --#include lib/occurrence.lua
 --#include lib/marks.lua
-
--- The lock is refused after this many starts by other runs, as a shortcut for core::is_exhausted.
--- '0' means no limit, and '-1' always refuses it.
-local LIMIT = ARGV[7]
--- The run's schedule, from store::format_schedule(), or false without --schedule.
-local schedule = ARGV[8] ~= '' and ARGV[8]
--- A hash of the lock key. Present only if both KEY and {KEY} can exist, which share one record.
-local OWNER = ARGV[9]
 
 local function is_finished(starts)
   local own_run, count = TOKEN:match('^%x+'), 0
@@ -33,15 +49,15 @@ end
 -- A refused run records no start, so this stores its schedule in a mark: 'paused' if a pause has
 -- refused it, otherwise 'schedule', unless a start of this occurrence has that schedule.
 local function mark_refusal(starts, paused)
-  if not paused and starts:find(schedule, 1, true) then return end
+  if not paused and starts:find(SCHEDULE, 1, true) then return end
   local name = paused and 'paused' or 'schedule'
-  local text = with_mark(redis.pcall('GET', RECORD_KEY), name, TOKEN:match('%d+$'), schedule)
+  local text = with_mark(redis.pcall('GET', RECORD_KEY), name, TOKEN:match('%d+$'), SCHEDULE)
   if text then redis.pcall('SET', RECORD_KEY, text, 'PX', RECORD_TTL_MS) end
 end
 
 -- If KEY and {KEY} share this record, the first of them to run marks it as its own. The other is
 -- refused, because it would otherwise skip occurrences that it has never run.
-if OWNER then
+if OWNER ~= '' then
   local text, other = with_mark(redis.pcall('GET', RECORD_KEY), 'owner', '0', OWNER)
   if other then return {SHARED_RECORD} end
   if text then redis.pcall('SET', RECORD_KEY, text, 'PX', RECORD_TTL_MS) end
@@ -59,11 +75,11 @@ if reply[1] == OK and START ~= '' then
 else
   redis.pcall('PEXPIRE', RECORD_KEY, RECORD_TTL_MS)
   if stored.archive then redis.pcall('PEXPIRE', ARCHIVE_KEY, RECORD_TTL_MS) end
-  if schedule and reply[1] ~= OK then mark_refusal(stored.starts, reply.paused) end
+  if SCHEDULE ~= '' and reply[1] ~= OK then mark_refusal(stored.starts, reply.paused) end
 end
-if reply[1] ~= OK and HISTORY_KEY ~= LOCK_KEY then previous = previous_run('', read_history('')) end
+if reply[1] ~= OK and USES_HISTORY then previous = previous_run('', read_history('')) end
 -- Reads the server's time for a scheduled run. An error is ignored, because TIME is optional.
-local time = schedule and redis.pcall('TIME')
+local time = SCHEDULE ~= '' and redis.pcall('TIME')
 local seconds = ''
 if time and not is_error(time) then seconds = ('%.0f'):format(tonumber(time[1])) end
 for _, value in ipairs({stored.starts, previous or '', seconds, evicted}) do

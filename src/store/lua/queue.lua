@@ -1,6 +1,15 @@
 -- Joins the wait queue and reports the lock's state. A lock reserved for this run counts as free.
 -- Keep this script short: the request and the following SUBSCRIBE must fit in one TCP segment, so
 -- that no release is executed between them.
+
+-- luacheck: ignore 211/[%u_]+
+-- The key to report: that of the lock, or that of a pause for which the run waits.
+local LOCK_KEY = KEYS[1]
+local FENCE_KEY = KEYS[2]
+local QUEUE_KEY = KEYS[3]
+local RUN_ID = ARGV[1]
+local SCORE = ARGV[2]
+
 --#include lib/common.lua
 --#include lib/queue.lua
 

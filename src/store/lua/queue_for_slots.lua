@@ -1,9 +1,17 @@
 -- Like queue.lua, but reports a free slot or else the slot that expires first.
---#include lib/common.lua
---#include lib/queue.lua
 
+-- luacheck: ignore 211/[%u_]+
+-- The key of the first slot. The script reads it as one of the slots below.
+local LOCK_KEY = KEYS[1]
+local FENCE_KEY = KEYS[2]
+local QUEUE_KEY = KEYS[3]
 -- The keys of all slots start at this index of KEYS.
 local FIRST_SLOT = 4
+local RUN_ID = ARGV[1]
+local SCORE = ARGV[2]
+
+--#include lib/common.lua
+--#include lib/queue.lua
 
 local min_ttl, min_holder
 for i = FIRST_SLOT, #KEYS do

@@ -1,5 +1,17 @@
 -- Renews a lease, and records START if that succeeds. Returns the failure of add_start(), or as
 -- renew(), with the result of record_start() appended to an OK reply.
+
+-- luacheck: ignore 211/[%u_]+
+local LOCK_KEY = KEYS[1]
+local FENCE_KEY = KEYS[2]
+local RECORD_KEY = KEYS[3]
+local ARCHIVE_KEY = KEYS[4]
+local TOKEN = ARGV[1]
+local TTL_MS = ARGV[2]
+local FENCE = ARGV[3]
+local OCCURRENCE = ARGV[4]
+local START = ARGV[5]
+
 --#include lib/common.lua
 --#include lib/renew.lua
 --#include lib/occurrence.lua

@@ -39,7 +39,7 @@ TEST_CASE("a plain URL requires no setup commands") {
   CHECK(commands[0][5] == "{lock:job}:fence");
   CHECK(commands[0][7] == token_text(1));
   CHECK(commands[0][8] == "30000");
-  CHECK(commands[0][9] == "1000::granted");
+  CHECK(commands[0][9] == "1000::granted:1");
 }
 
 TEST_CASE("a queue request and its SUBSCRIBE fit into one TCP segment") {
@@ -69,7 +69,8 @@ TEST_CASE("the server's run ID and uptime are requested only when needed") {
     NodeDriver driver(server.url(), options);
     driver.outcome(driver.send(kind));
     const std::string fields = server.commands().at(0).at(9);
-    return fields.substr(0, fields.rfind(':')).substr(fields.find(':') + 1);
+    const std::size_t second = fields.find(':') + 1;
+    return fields.substr(second, fields.find(':', second) - second);
   };
   CHECK(uptime_argument(RequestKind::acquire, Duration(), true) == "0");
   CHECK(uptime_argument(RequestKind::acquire, Duration::seconds(30), false) == "31");
@@ -82,7 +83,7 @@ TEST_CASE("a heal passes the issued fencing token instead of the current time") 
   FakeRedis server(grant);
   NodeDriver driver(server.url());
   driver.outcome(driver.send(RequestKind::heal, 1, 77));
-  CHECK(server.commands().at(0).at(9) == "77::granted");
+  CHECK(server.commands().at(0).at(9) == "77::granted:1");
 }
 
 TEST_CASE("keys are binary-safe") {
@@ -95,7 +96,7 @@ TEST_CASE("keys are binary-safe") {
   driver.outcome(driver.renew(1, 17));
   driver.outcome(driver.release());
   for (const auto& command : server.commands()) CHECK(command[3] == options.key);
-  CHECK(server.commands()[1].back() == "17");
+  CHECK(server.commands()[1].at(7) == "17");
 }
 
 TEST_CASE("requests are sent only after AUTH and SELECT have succeeded") {
@@ -261,7 +262,7 @@ TEST_CASE("requests behind a READONLY error yield unknown and are not resent") {
 TEST_CASE("a pending ROLE does not delay other replies, and fails with the connection") {
   FakeRedis server([](const FakeRedis::Command& command) {
     if (command[0] == "ROLE") return FakeResponse{};
-    const bool is_release = command.size() == 8 && command.back().empty();
+    const bool is_release = command.size() == 8 && command.back() == "discard";
     if (is_release) return FakeResponse{"", true};
     return is_acquire(command) ? FakeResponse{kGranted} : FakeResponse{kGone};
   });

@@ -2,24 +2,18 @@
 --#include lib/history.lua
 --#include lib/pause.lua
 
-local LOCK_KEY = KEYS[1]
--- KEYS[2] is HISTORY_KEY, or LOCK_KEY again if no history is kept.
-local FENCE_KEY = KEYS[3]
-local PAUSE_KEY = KEYS[4]
--- ARGV[1] is TOKEN.
-local TTL_MS = ARGV[2]
--- Three values are packed into ARGV[3], so that ../acquire.lua stays within ten arguments.
---   min_uptime: in seconds. With '0', INFO only identifies the server; with '', it is not sent.
---   pause_check: only 'read' reads PAUSE_KEY. 'skip' ignores it, 'migrating' also refuses a free
---     lock, and 'granted' means that the run already holds the lease.
-local min_fence, min_uptime, pause_check = ARGV[3]:match('(.*):(.*):(.*)')
+-- luacheck: read globals LOCK_KEY FENCE_KEY PAUSE_KEY TOKEN TTL_MS MIN_FENCE
+-- luacheck: read globals MIN_UPTIME PAUSE_CHECK USES_HISTORY
+-- MIN_UPTIME: in seconds. With '0', INFO only identifies the server; with '', it is not sent.
+-- PAUSE_CHECK: only 'read' reads PAUSE_KEY. 'skip' ignores it, 'migrating' also refuses a free
+--   lock, and 'granted' means that the run already holds the lease.
 
 -- 2^53 - 1, the limit for exact integers in a Lua number, which is a double.
 local MAX_FENCE = 9007199254740991
 
 -- Returns the server's run_id ('' if unknown, '-' if INFO is denied) and its uptime, if known.
 local function server_info()
-  if min_uptime == '' then return '' end
+  if MIN_UPTIME == '' then return '' end
   local info = redis.pcall('INFO', 'server')
   if is_error(info) then return '-' end
   return info:match('run_id:(%w+)') or '', tonumber(info:match('uptime_in_seconds:(-?%d+)') or '')
@@ -55,7 +49,7 @@ local function acquire(slot, refusal)
   if is_wrong_type(holder) then holder = '' end
   if is_error(holder) then return holder end
 
-  local pause = pause_check == 'read' and redis.pcall('GET', PAUSE_KEY)
+  local pause = PAUSE_CHECK == 'read' and redis.pcall('GET', PAUSE_KEY)
   if is_error(pause) and not is_wrong_type(pause) then return pause end
   pause = is_pause(pause)
     and {HELD, redis.call('PTTL', PAUSE_KEY), pause:sub(1, MAX_HOLDER_BYTES), server, paused = true}
@@ -65,14 +59,14 @@ local function acquire(slot, refusal)
   -- A lock that is reserved for this run (RUNID.0) counts as free; see notify.lua.
   if holder == run .. '0' then holder = false end
   -- A lease holder overwrites a pause copied into the lock key. The pause key still applies.
-  if pause_check == 'granted' and is_pause(holder) then holder = false end
+  if PAUSE_CHECK == 'granted' and is_pause(holder) then holder = false end
   if holder then
     if holder:sub(1, #run) ~= run then
       return pause or {HELD, redis.call('PTTL', LOCK_KEY), holder:sub(1, MAX_HOLDER_BYTES), server}
     end
     if is_superseded_by(holder) then return {STALE_ATTEMPT} end
   end
-  if uptime and min_uptime ~= '0' and uptime < tonumber(min_uptime) then
+  if uptime and MIN_UPTIME ~= '0' and uptime < tonumber(MIN_UPTIME) then
     refusal = refusal or {BELOW_MIN_UPTIME, uptime}
   end
   -- When refusing, deletes the key of our earlier attempt, because the client will not release it.
@@ -81,20 +75,20 @@ local function acquire(slot, refusal)
     if holder then redis.pcall('DEL', LOCK_KEY) end
     return refusal
   end
-  if pause_check == 'migrating' then return {err = 'TRYAGAIN the hash slot is being migrated'} end
+  if PAUSE_CHECK == 'migrating' then return {err = 'TRYAGAIN the hash slot is being migrated'} end
 
   local counter = redis.pcall('GET', FENCE_KEY)
   if is_wrong_type(counter) then return {INVALID_COUNTER} end
   if is_error(counter) then return counter end
   counter = tonumber(counter or '0')
   if not (counter and counter >= 0 and counter < MAX_FENCE) then return {INVALID_COUNTER} end
-  local fence = ('%.0f'):format(math.max(counter + 1, tonumber(min_fence)))
+  local fence = ('%.0f'):format(math.max(counter + 1, tonumber(MIN_FENCE)))
 
   -- Write the counter first: if the server is out of memory, nothing is acquired.
   local reply = redis.pcall('SET', FENCE_KEY, fence)
   if is_error(reply) then return reply end
   reply = redis.pcall('SET', LOCK_KEY, TOKEN, 'PX', TTL_MS)
   if is_error(reply) then return reply end
-  if HISTORY_KEY == LOCK_KEY then return {OK, fence, server} end
+  if not USES_HISTORY then return {OK, fence, server} end
   return {OK, fence, server}, previous_run(slot, record_run('- running', slot, fence))
 end

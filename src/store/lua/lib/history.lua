@@ -2,9 +2,7 @@
 -- run time, so the entries are not split into a table.
 --#include lib/common.lua
 
--- Every script that includes this file takes these two arguments.
-local HISTORY_KEY = KEYS[2]
-local TOKEN = ARGV[1]
+-- luacheck: read globals HISTORY_KEY TOKEN
 
 -- A history expires 90 days after its last update. Must equal kHistoryTtl in store/history.h.
 local HISTORY_TTL_MS = 7776000000
@@ -78,10 +76,10 @@ local function read_history(result)
   return text, clock, tonumber(max_fence), tonumber(success), tonumber(count), offset
 end
 
--- Adds or replaces this run's entry. `result` is 'DURATION OUTCOME', or '' to remove the entry of
--- an attempt that did not run COMMAND. `slot` and `fence` are given only on acquisition, which
--- returns the previous text and CLOCK. Errors are ignored, because the lock does not depend on the
--- history.
+-- Adds or replaces this run's entry. `result` is 'DURATION OUTCOME', or 'discard' to remove the
+-- entry of an attempt that did not run COMMAND. `slot` and `fence` are given only on acquisition,
+-- which returns the previous text and CLOCK. Errors are ignored, because the lock does not depend
+-- on the history.
 local function record_run(result, slot, fence)
   local text, clock, max_fence, success, count, offset = read_history(result)
   if not text then return end
@@ -95,7 +93,7 @@ local function record_run(result, slot, fence)
   if found then
     local old_attempt, old_slot, old_at = text:match('^(%.%d+)(#?%d*) (%d+)', found + ID_DIGITS + 1)
     -- Keeps a later attempt's entry when the delayed release of a failed attempt arrives.
-    if result == '' and old_attempt ~= attempt then return end
+    if result == 'discard' and old_attempt ~= attempt then return end
     -- Adds '!' (lock lost) after a --break, which a run misses if it ends before its next renewal.
     local old_outcome, old_origin = text:match('^%S* ?%S* ?%S* ?(%S*) ?([^\n]*)', found + 1)
     if result:find('^%d') and (old_outcome == 'broken' or old_outcome:find('!$')) then
@@ -109,7 +107,7 @@ local function record_run(result, slot, fence)
     if found >= offset then entries = text:sub(offset, found) end
     offset = text:find('\n', found + 1, true) + 1
   end
-  if result ~= '' then
+  if result ~= 'discard' then
     if result:find('success', 1, true) then success = clock end
     entries = ('%s%s%s %.0f %s %s\n'):format(id, attempt, slot or '', at, result, origin) .. entries
     count = count + 1

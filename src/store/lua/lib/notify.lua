@@ -2,9 +2,8 @@
 --#include lib/history.lua
 --#include lib/release.lua
 
-local QUEUE_KEY = KEYS[3]
--- The slot to name in notifications: ':N', counted from 0, or '' for a lock without slots.
-local SLOT = ARGV[4]
+-- luacheck: read globals LOCK_KEY QUEUE_KEY TOKEN SLOT
+-- SLOT: the slot to name in notifications: ':N', counted from 0, or '' for a lock without slots.
 
 local RUN_ID_DIGITS = 32
 local RESERVATION_MS = 200

@@ -2,13 +2,9 @@
 --#include lib/common.lua
 --#include lib/record.lua
 
--- Every script that includes this file takes these arguments; unused positions are padded.
-local RECORD_KEY = KEYS[5]
--- The occurrence's archive, or RECORD_KEY again if the archive is not accessible.
-local ARCHIVE_KEY = KEYS[6]
-local OCCURRENCE = ARGV[5]
--- The start to record, as 'STATE TOKEN', or '' if there is none.
-local START = ARGV[6]
+-- luacheck: read globals RECORD_KEY ARCHIVE_KEY OCCURRENCE START
+-- ARCHIVE_KEY: the occurrence's archive, or nil if that is not accessible.
+-- START: the start to record, as 'STATE TOKEN', or '' if there is none.
 
 local MAX_OCCURRENCES = 64
 -- How many more lines the record keeps for occurrences that have no current copy in an archive.
@@ -50,7 +46,7 @@ local function read_occurrence()
   local starts, record = split_record(text, OCCURRENCE)
   if not starts then return {invalid = {INVALID_RECORD}} end
   starts = starts:gsub(archived, '')
-  if ARCHIVE_KEY == RECORD_KEY then return {starts = starts, record = record} end
+  if not ARCHIVE_KEY then return {starts = starts, record = record} end
 
   text = redis.pcall('GET', ARCHIVE_KEY)
   if is_error(text) and not is_wrong_type(text) then text = redis.call('GET', ARCHIVE_KEY) end

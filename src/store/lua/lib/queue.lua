@@ -1,11 +1,7 @@
 --#include lib/common.lua
 
-local LOCK_KEY = KEYS[1]
-local FENCE_KEY = KEYS[2]
-local QUEUE_KEY = KEYS[3]
-local RUN_ID = ARGV[1]
--- This run's queue position (sorted set score) from an earlier request, or '0' to join at the end.
-local SCORE = ARGV[2]
+-- luacheck: read globals FENCE_KEY QUEUE_KEY RUN_ID SCORE
+-- SCORE: this run's position (sorted set score) from an earlier request, or '0' to join at the end.
 
 -- The queue expires this long after the last join; more than a waiter's longest polling interval.
 local QUEUE_TTL_MS = 180000

@@ -1,13 +1,10 @@
 --#include lib/common.lua
 --#include lib/history.lua
 
-local LOCK_KEY = KEYS[1]
--- KEYS[2] is HISTORY_KEY, or LOCK_KEY again if no history is kept. ARGV[1] is TOKEN.
--- What to do with the lock key: '' deletes it, 'all' leaves it unchanged, and a number retains it
--- for that many ms, with '+' appended to the token to mark the run as finished.
-local KEEP_MS = ARGV[2]
--- 'DURATION OUTCOME' for the history, or '' if COMMAND did not run; see record_run().
-local RESULT = ARGV[3]
+-- luacheck: read globals LOCK_KEY TOKEN KEEP_MS RESULT
+-- KEEP_MS: what to do with the lock key. '' deletes it, 'all' leaves it unchanged, and a number
+--   retains it for that many ms, with '+' appended to the token to mark the run as finished.
+-- RESULT: the argument of record_run(), or '' if the history is not to be accessed.
 
 -- Releases the lock if its key holds TOKEN, and records the end of the run. Also deletes the key
 -- if it holds `reservation` (optional). Returns three values:
@@ -32,6 +29,6 @@ local function release(reservation)
   elseif holder then
     code = HELD
   end
-  if HISTORY_KEY ~= LOCK_KEY then record_run(RESULT) end
+  if RESULT ~= '' then record_run(RESULT) end
   return {code}, holder, deleted
 end

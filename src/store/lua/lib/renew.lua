@@ -1,11 +1,7 @@
 --#include lib/common.lua
 
-local LOCK_KEY = KEYS[1]
--- The key of the fencing counter. It is optional; without it, FENCE is ignored.
-local FENCE_KEY = KEYS[2]
-local TOKEN = ARGV[1]
-local TTL_MS = ARGV[2]
-local FENCE = ARGV[3]
+-- luacheck: read globals LOCK_KEY FENCE_KEY TOKEN FENCE
+-- FENCE: the least value for the fencing counter, or '0' if FENCE_KEY is not to be accessed.
 
 -- Raises the counter to FENCE. Returns false after any error, which does not fail the renewal.
 local function raise_counter()
@@ -32,5 +28,5 @@ local function renew(ttl)
   -- PEXPIRE comes first: once a script has written, it may use SET even when memory is full.
   local reply = redis.pcall('PEXPIRE', LOCK_KEY, ttl)
   if is_error(reply) then return reply end
-  return {OK, FENCE_KEY and raise_counter() and 1 or 0}
+  return {OK, FENCE ~= '0' and raise_counter() and 1 or 0}
 end
