@@ -14,7 +14,7 @@ void AttemptReplies::add_vote(const LeaseContext& context, const CompletedReques
 
 bool AttemptReplies::has_replied(const LeaseContext& context, std::size_t server,
                                  ReplyCode code) const {
-  return has_replied(server) && context.servers[server].report.reply_code == code;
+  return has_replied(server) && context.servers[server].report().reply_code == code;
 }
 
 std::size_t AttemptReplies::reply_count() const {
@@ -27,12 +27,12 @@ std::size_t AttemptReplies::reply_count(const LeaseContext& context, ReplyCode c
 
 std::size_t AttemptReplies::outstanding_count(const LeaseContext& context) const {
   return context.count(
-      [&](std::size_t i) { return !has_replied(i) && !context.servers[i].report.overdue; });
+      [&](std::size_t i) { return !has_replied(i) && !context.servers[i].report().overdue; });
 }
 
 std::size_t AttemptReplies::usable_count(const LeaseContext& context) const {
   return context.count([&](std::size_t i) {
-    return !has_replied(i) || !is_permanent_error(context.servers[i].report.reply_code);
+    return !has_replied(i) || !is_permanent_error(context.servers[i].report().reply_code);
   });
 }
 
@@ -54,14 +54,14 @@ Starts AttemptReplies::starts(Starts known) const {
 
 std::size_t AttemptReplies::holder_count(const LeaseContext& context, const std::string& id) const {
   return context.count([&](std::size_t i) {
-    return has_replied(context, i, ReplyCode::held) && context.servers[i].report.holder.id == id;
+    return has_replied(context, i, ReplyCode::held) && context.servers[i].report().holder.id == id;
   });
 }
 
 std::size_t AttemptReplies::max_holder_count(const LeaseContext& context) const {
   std::size_t max_count = 0;
   for (const ServerState& server : context.servers)
-    max_count = std::max(max_count, holder_count(context, server.report.holder.id));
+    max_count = std::max(max_count, holder_count(context, server.report().holder.id));
   return max_count;
 }
 
@@ -71,7 +71,7 @@ bool AttemptReplies::is_held_by_other(const LeaseContext& context) const {
     std::map<std::string, std::size_t> counts;
     std::size_t max_count = 0;
     for (std::size_t i = 0; i < answers_.size(); ++i) {
-      const std::vector<std::string>& holders = context.servers[i].report.holder.slots;
+      const std::vector<std::string>& holders = context.servers[i].report().holder.slots;
       if (has_replied(i) && slot < holders.size() && !holders[slot].empty())
         max_count = std::max(max_count, ++counts[holders[slot]]);
     }
@@ -82,7 +82,7 @@ bool AttemptReplies::is_held_by_other(const LeaseContext& context) const {
 
 std::size_t AttemptReplies::free_slot_count(const LeaseContext& context, std::uint32_t slot) const {
   return context.count([&](std::size_t i) {
-    const std::vector<std::string>& holders = context.servers[i].report.holder.slots;
+    const std::vector<std::string>& holders = context.servers[i].report().holder.slots;
     return has_replied(i) && slot < holders.size() && holders[slot].empty();
   });
 }
@@ -139,7 +139,7 @@ std::optional<PastRun> AttemptReplies::unfinished_run(const LeaseContext& contex
 }
 
 std::size_t paused_count(const LeaseContext& context) {
-  return context.count([&](std::size_t i) { return context.servers[i].report.holder.is_pause; });
+  return context.count([&](std::size_t i) { return context.servers[i].report().holder.is_pause; });
 }
 
 }  // namespace redlock::core

@@ -34,7 +34,7 @@ Duration turn_after_expiry(Duration ttl) {
 /// When enough of the blocking keys will have expired for a quorum to be free.
 TimePoint quorum_free_at(const LeaseContext& context, const AttemptReplies& replies) {
   return context.quorum_bound([&](std::size_t i) {
-    const ServerReport& report = context.servers[i].report;
+    const ServerReport& report = context.servers[i].report();
     if (!replies.has_replied(context, i, ReplyCode::held)) return report.received_at;
     return report.received_at + report.holder.remaining + kExpiryMargin;
   });
@@ -52,15 +52,14 @@ Backoff::Backoff(const LeaseContext& context, Duration poll_interval, bool is_th
 
 void Backoff::join(LeaseContext& context, const AttemptReplies& replies, std::size_t server,
                    std::uint64_t ticket) {
-  ServerState& state = context.servers[server];
+  const ServerState& state = context.servers[server];
   if (!replies.has_replied(context, server, ReplyCode::held)) return;
-  if (queues_[server].is_requested || !state.up || !state.is_idle()) return;
+  if (queues_[server].is_requested || !state.is_up() || !state.is_idle()) return;
   queues_[server].is_requested = true;
-  state.in_queue = true;
   context.send(server, {.kind = RequestKind::queue,
                         .attempt = context.attempt,
                         .ticket = ticket,
-                        .checks_pause = state.report.holder.is_pause});
+                        .checks_pause = state.report().holder.is_pause});
 }
 
 bool Backoff::drop_entry(const LeaseContext& context, std::size_t server) {
@@ -91,7 +90,7 @@ void Backoff::plan(const LeaseContext& context, const AttemptReplies& replies,
                    const RetryPolicy& retry) {
   const bool has_holder = retry.refusal() == Refusal::held;
   const std::size_t notifiers = context.count([&](std::size_t i) {
-    return queues_[i].entry.subscribed && context.servers[i].report.holder.notifies_next;
+    return queues_[i].entry.subscribed && context.servers[i].report().holder.notifies_next;
   });
   const bool expects_notification = has_holder && notifiers >= context.quorum();
   const std::int64_t ahead = context.quorum_bound([this](std::size_t i) {
@@ -109,7 +108,7 @@ void Backoff::plan(const LeaseContext& context, const AttemptReplies& replies,
   // Give a quorum time to reply to `queue`: that shows our place, and whether the lock is now free.
   const std::size_t settled = context.count([&](std::size_t i) {
     const ServerState& server = context.servers[i];
-    return !(server.up && server.pending && server.pending->kind == RequestKind::queue);
+    return !(server.is_up() && server.pending() && server.pending()->kind == RequestKind::queue);
   });
   if (settled < context.quorum())
     next = std::max(next, began_ + context.config.timing.node_timeout);

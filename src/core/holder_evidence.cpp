@@ -11,7 +11,7 @@ void HolderEvidence::observe(const LeaseContext& context, const AttemptReplies& 
   // Keep the report only if it agrees with most servers on whether the job is paused, because some
   // may have missed a --pause or --resume.
   const std::size_t held = context.count(
-      [&](std::size_t i) { return context.servers[i].report.reply_code == ReplyCode::held; });
+      [&](std::size_t i) { return context.servers[i].report().reply_code == ReplyCode::held; });
   const std::size_t paused = paused_count(context);
   const bool is_mostly_paused = paused > 0 && paused * 2 >= held;
   if (report.holder.is_pause == is_mostly_paused) latest_ = report;
@@ -22,7 +22,7 @@ void HolderEvidence::confirm(const LeaseContext& context, const AttemptReplies& 
   std::vector<TimePoint> times;
   for (std::size_t i = 0; i < context.servers.size(); ++i) {
     if (!replies.has_replied(context, i, ReplyCode::held)) continue;
-    const ServerReport& report = context.servers[i].report;
+    const ServerReport& report = context.servers[i].report();
     times.push_back(report.received_at);
     if (replies.holder_count(context, report.holder.id) >= context.quorum()) confirmed_ = report;
   }
@@ -74,7 +74,7 @@ Refusal HolderEvidence::conclude(const LeaseContext& context, const AttemptRepli
 Refusal explain_lasting_outage(const LeaseContext& context) {
   const auto prevents_quorum = [&context](ReplyCode code) {
     const auto has_code = [&](std::size_t i) {
-      const ServerReport& report = context.servers[i].report;
+      const ServerReport& report = context.servers[i].report();
       return report.code_if_lasting.value_or(report.reply_code) == code;
     };
     return context.count(has_code) >= context.blocking_count();
@@ -87,7 +87,7 @@ Duration max_evidence_age(const LeaseContext& context) {
   constexpr Duration kMinAge = Duration::seconds(1);  // allows for scheduling delays
   Duration round_trip;
   for (const ServerState& server : context.servers)
-    round_trip = std::max(round_trip, server.report.round_trip);
+    round_trip = std::max(round_trip, server.report().round_trip);
   return std::max(kMinAge, context.config.timing.node_timeout) + round_trip * 4;
 }
 

@@ -19,8 +19,8 @@ void KeyRelease::begin(LeaseContext& context, const OccurrenceProgress& occurren
   // every quorum has to find the cancellation.
   const bool has_started = std::ranges::any_of(context.servers, &ServerState::may_have_start);
   for (std::size_t i = 0; i < context.servers.size(); ++i) {
-    context.servers[i].may_have_start = has_started;
-    context.servers[i].retry_at = context.now;
+    if (has_started) context.servers[i].on_start_revoked();
+    context.servers[i].schedule_retry(context.now);
     errors_[i].retryable = false;
   }
   send_due(context, occurrence);
@@ -32,14 +32,14 @@ bool KeyRelease::is_needed(const LeaseContext& context, const OccurrenceProgress
                            std::size_t server) const {
   if (errors_[server].permanent) return false;
   const ServerState& state = context.servers[server];
-  return state.may_have_key || state.is_setting_key() || (end_ && state.in_history) ||
-         occurrence.needs_record(context, server) || (hands_over_ && state.in_queue);
+  return state.may_have_key() || state.is_setting_key() || (end_ && state.in_history()) ||
+         occurrence.needs_record(context, server) || (hands_over_ && state.in_queue());
 }
 
 void KeyRelease::send_due(LeaseContext& context, const OccurrenceProgress& occurrence) {
   for (std::size_t i = 0; i < context.servers.size(); ++i) {
     const ServerState& server = context.servers[i];
-    const bool is_due = !server.pending_release && server.retry_at <= context.now;
+    const bool is_due = !server.pending_release() && server.retry_at() <= context.now;
     if (is_due && is_needed(context, occurrence, i)) send(context, occurrence, i);
   }
 }
@@ -47,7 +47,7 @@ void KeyRelease::send_due(LeaseContext& context, const OccurrenceProgress& occur
 /// The releases are repeated although a new acquire follows. A restarted server may refuse that and
 /// then get no release, so its history would show the earlier attempt as a dead run.
 void KeyRelease::repeat_failed(LeaseContext& context, const OccurrenceProgress& occurrence) {
-  for (ServerState& server : context.servers) server.retry_at = context.now;
+  for (ServerState& server : context.servers) server.schedule_retry(context.now);
   send_due(context, occurrence);
 }
 
@@ -57,9 +57,9 @@ void KeyRelease::send(LeaseContext& context, const OccurrenceProgress& occurrenc
   const bool follows_acquire = state.is_setting_key();
   // If our acquire is still pending, a slow server may grant it after we have exited, and so block
   // a waiter. The release that follows it therefore notifies the next waiter, if there may be one.
-  const bool may_have_waiters = state.in_queue || context.servers.size() == 1;
+  const bool may_have_waiters = state.in_queue() || context.servers.size() == 1;
   Request request{.kind = RequestKind::release,
-                  .attempt = follows_acquire ? state.pending->attempt : state.key_attempt,
+                  .attempt = follows_acquire ? state.pending()->attempt : state.key_attempt(),
                   .hand_over = hands_over_ || (follows_acquire && may_have_waiters)};
   if (request.attempt == context.attempt) {
     request.keep = kept_for(context.now);
@@ -76,26 +76,20 @@ Duration KeyRelease::kept_for(TimePoint now) const {
 
 bool KeyRelease::on_reply(LeaseContext& context, OwnKeys& keys, OccurrenceProgress& occurrence,
                           const CompletedRequest& reply, bool is_outage) {
-  ServerState& server = context.servers[reply.server];
   Errors& errors = errors_[reply.server];
   const ReplyCode code = reply.code();
-  // Count the queue as left even after an error: the server skips a waiter that is not subscribed.
-  if (reply.request.hand_over) server.in_queue = false;
-  // A late reply may be for an earlier attempt, while the server has the key of a later one.
-  const bool is_for_last_key = reply.request.attempt == server.key_attempt;
   if (!is_release_executed(code)) {
     context.record_reply(reply);
-    if (code == ReplyCode::invalid_record && is_for_last_key) server.may_have_key = false;
     if (is_permanent_error(code) || code == ReplyCode::is_sentinel) {
       errors.permanent = true;
     } else {
       errors.retryable = true;
-      server.retry_at = is_outage ? TimePoint::never() : context.now + context.error_backoff();
+      context.servers[reply.server].schedule_retry(
+          is_outage ? TimePoint::never() : context.now + context.error_backoff());
     }
     return false;
   }
-  if (is_for_last_key) server.may_have_key = server.in_history = false;
-  occurrence.confirm_release(context, reply);
+  occurrence.confirm_release(reply);
   if (code == ReplyCode::granted || !keys[reply.server].is_ours) return false;
   // Do not report the key as lost if an earlier release, whose reply was lost, may have deleted it.
   // A release that keeps the lock taken deletes nothing.
@@ -111,11 +105,12 @@ bool KeyRelease::on_reply(LeaseContext& context, OwnKeys& keys, OccurrenceProgre
 /// or follows a pending request and will execute after we exit, or it never received a request.
 bool KeyRelease::is_lagging(const LeaseContext& context, std::size_t server) const {
   const ServerState& state = context.servers[server];
-  if (!state.pending_release) return errors_[server].retryable;
-  if (state.pending_release->sent + context.config.timing.max_linger() <= context.now) return true;
-  const bool is_connecting = state.pending_release->written_at.is_never();
-  if (is_connecting) return !state.may_have_key;
-  return state.pending.has_value();
+  if (!state.pending_release()) return errors_[server].retryable;
+  if (state.pending_release()->sent + context.config.timing.max_linger() <= context.now)
+    return true;
+  const bool is_connecting = state.pending_release()->written_at.is_never();
+  if (is_connecting) return !state.may_have_key();
+  return state.pending().has_value();
 }
 
 bool KeyRelease::is_settled(const LeaseContext& context, const OwnKeys& keys,
@@ -125,7 +120,7 @@ bool KeyRelease::is_settled(const LeaseContext& context, const OwnKeys& keys,
   bool is_any_needed = false;
   for (std::size_t i = 0; i < context.servers.size(); ++i) {
     // If the lock is to stay taken, a server counts as released only if it has our key to keep.
-    if (!context.servers[i].may_have_key && (keys[i].is_ours || !is_kept)) ++released;
+    if (!context.servers[i].may_have_key() && (keys[i].is_ours || !is_kept)) ++released;
     if (!is_needed(context, occurrence, i)) continue;
     if (!is_lagging(context, i)) return false;
     is_any_needed = true;
@@ -146,10 +141,10 @@ TimePoint KeyRelease::wakeup(const LeaseContext& context,
   for (std::size_t i = 0; i < context.servers.size(); ++i) {
     const ServerState& server = context.servers[i];
     if (!is_needed(context, occurrence, i)) continue;
-    if (!server.pending_release) {
-      when = std::min(when, server.retry_at);
+    if (!server.pending_release()) {
+      when = std::min(when, server.retry_at());
     } else if (!is_lagging(context, i)) {
-      when = std::min(when, server.pending_release->sent + context.config.timing.max_linger());
+      when = std::min(when, server.pending_release()->sent + context.config.timing.max_linger());
     }
   }
   return when;

@@ -45,7 +45,7 @@ void Lease::begin_attempt() {
   context_.attempt = next_attempt(context_.attempt, choose_slot(), config().slots);
   current_ = CurrentAttempt(now(), config().servers);
   for (std::size_t i = 0; i < config().servers; ++i) {
-    context_.servers[i].report.overdue = false;
+    context_.servers[i].on_attempt_began();
     send_acquire(i);
   }
   Vote::mark_overdue(vote_inputs());
@@ -63,8 +63,8 @@ std::uint32_t Lease::choose_slot() const {
 /// Whether the server may still have our key for another slot than that of this attempt.
 bool Lease::has_other_slot(std::size_t server) const {
   const ServerState& state = context_.servers[server];
-  return state.may_have_key &&
-         slot_of(state.key_attempt, config().slots) != slot_of(context_.attempt, config().slots);
+  return state.may_have_key() &&
+         slot_of(state.key_attempt(), config().slots) != slot_of(context_.attempt, config().slots);
 }
 
 /// Sends the server its acquire, once it is idle and has released any other slot.
@@ -81,7 +81,7 @@ void Lease::on_acquire_reply(const CompletedRequest& reply) {
     if (is_current) current_.replies.add_starts(reply.server, *reply.outcome.starts);
     // Assume that we are still queued: our entry, or a reservation for us, outlives a reconnect. If
     // we now give up, the rollback must remove them, so that the next waiter is not delayed.
-    if (ticket_ > 0) context_.servers[reply.server].in_queue = true;
+    if (ticket_ > 0) context_.servers[reply.server].on_waiter_returned();
   }
   if (!is_current) return;
   context_.record_reply(reply);
@@ -91,7 +91,7 @@ void Lease::on_acquire_reply(const CompletedRequest& reply) {
   current_.replies.add_vote(context_, reply);
   current_.keys.on_acquire_reply(context_, reply);
   if (reply.code() == ReplyCode::held)
-    evidence_.observe(context_, current_.replies, context_.servers[reply.server].report);
+    evidence_.observe(context_, current_.replies, context_.servers[reply.server].report());
 }
 
 /// Grants the lease or fails the attempt, once the vote is decided.
@@ -206,7 +206,7 @@ void Lease::join_queue(std::size_t server) {
 }
 
 void Lease::on_queue_reply(const CompletedRequest& reply) {
-  const ServerReport& report = context_.servers[reply.server].report;
+  const ServerReport& report = context_.servers[reply.server].report();
   const bool has_holder = reply.code() == ReplyCode::held;
   const bool has_new_holder = has_holder && reply.outcome.holder.token != report.holder.token;
   context_.record_reply(reply);
@@ -258,9 +258,7 @@ void Lease::on(const RenewNow&) {
 /// shortened, because the clock may only have been set; it is renewed at once instead.
 void Lease::on(const ClockJumped& jump) {
   context_.late_at = context_.late_at - jump.missed;
-  for (ServerState& server : context_.servers) {
-    if (server.pending) server.pending->sent = server.pending->sent - jump.missed;
-  }
+  for (ServerState& server : context_.servers) server.on_clock_jumped(jump.missed);
   if (state_ == State::acquiring) current_.keys.backdate(jump.missed);
   if (state_ != State::holding) return;
   current_.renewal.renew_now(now());
@@ -301,12 +299,10 @@ void Lease::on_release_reply(const CompletedRequest& reply) {
     current_.replies.mark_replied(reply.server);
   if (state_ != State::rolling_back || reply.outcome.holder.token.empty()) return;
   // Update the report from the reply, which names the holder and is newer than the last attempt.
-  ServerReport& report = context_.servers[reply.server].report;
-  report.received_at = now();
-  report.holder.remaining = reply.outcome.holder.remaining;
+  context_.servers[reply.server].on_holder_seen(reply);
   // Use the reply as evidence only without an occurrence: it has no record of the starts, so a new
   // holder would appear to be doing other work.
-  if (!config().once) evidence_.observe(context_, current_.replies, context_.report_of(reply));
+  if (!config().once) evidence_.observe(context_, current_.replies, report_of(reply));
 }
 
 void Lease::on(const Abandon&) {
@@ -318,7 +314,7 @@ void Lease::finish_releasing() {
   state_ = State::ended;
   const OwnKeys& keys = current_.keys;
   const std::size_t free =
-      context_.count([this](std::size_t i) { return !context_.servers[i].may_have_key; });
+      context_.count([this](std::size_t i) { return !context_.servers[i].may_have_key(); });
   Released released{.everywhere = free == config().servers,
                     .free = free >= context_.quorum(),
                     .found_key_missing = found_key_missing_,

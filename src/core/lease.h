@@ -26,8 +26,9 @@
 //    rather than kept or missing, does the server also reserve it for that waiter.
 // With an occurrence, OccurrenceProgress makes the same requests read and write its record.
 //
-// Each of these classes owns its state, and its header has its invariants. Lease passes each input
-// to the classes that the current state concerns, and changes the state. Its own invariants are:
+// Each of these classes owns its state, and its header has its invariants. What they share about a
+// server changes only through the transitions of ServerState. Lease passes each input to the
+// classes that the current state concerns, and changes the state. Its own invariants are:
 // - Granted is emitted only after a won vote, and the validity is checked before every input.
 // - Each attempt has its own token, so a late release never affects a later attempt.
 // - The releases of an attempt are sent before the lease backs off, gives up or ends.
@@ -80,9 +81,9 @@ class Lease {
 
   // What the servers have reported, for messages.
   /// The latest reply of `server`. The reference is valid for the lifetime of the lease.
-  const ServerReport& report(ServerIndex server) const { return state_of(server).report; }
+  const ServerReport& report(ServerIndex server) const { return state_of(server).report(); }
   /// Whether a request may have set our key on `server`, and no reply has shown it to be gone.
-  bool may_have_key(ServerIndex server) const { return state_of(server).may_have_key; }
+  bool may_have_key(ServerIndex server) const { return state_of(server).may_have_key(); }
   /// The latest report of another holder, if any.
   const std::optional<ServerReport>& last_held() const { return evidence_.latest(); }
   /// False if the last attempt has failed for lack of servers, so that last_held() is outdated.

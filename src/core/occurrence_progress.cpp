@@ -20,7 +20,7 @@ void OccurrenceProgress::add_to_release(const LeaseContext& context, std::size_t
   // even a run that did not start does so, because the last run may have died before its release.
   const bool has_succeeded = result_ && result_->state == Start::State::succeeded;
   request.notifies_all = has_succeeded ? !has_result_[server] : is_exhausted_;
-  const std::optional<PendingRequest>& pending = context.servers[server].pending;
+  const std::optional<PendingRequest>& pending = context.servers[server].pending();
   const bool follows_start = pending && pending->start_state;
   if (!needs_record(context, server) && !follows_start) return;
   request.start = result_.value_or(Start{
@@ -29,9 +29,10 @@ void OccurrenceProgress::add_to_release(const LeaseContext& context, std::size_t
 
 void OccurrenceProgress::read_record(LeaseContext& context, std::size_t server,
                                      const Starts& starts) {
-  context.servers[server].may_have_start = std::ranges::any_of(starts, [&](const Start& start) {
+  const auto is_our_start = [&](const Start& start) {
     return start.run == context.config.id && start.state == Start::State::running;
-  });
+  };
+  context.servers[server].on_record_read(std::ranges::any_of(starts, is_our_start));
   // Accept a success from a single server, even in a reply to an earlier attempt: it is final.
   if (const Start* const success = find_success(starts)) {
     has_result_[server] = true;
@@ -39,12 +40,9 @@ void OccurrenceProgress::read_record(LeaseContext& context, std::size_t server,
   }
 }
 
-void OccurrenceProgress::confirm_release(LeaseContext& context, const CompletedRequest& reply) {
-  if (reply.request.start_state == Start::State::cancelled) {
-    context.servers[reply.server].may_have_start = false;
-  } else if (reply.request.start_state) {
-    has_result_[reply.server] = true;
-  }
+void OccurrenceProgress::confirm_release(const CompletedRequest& reply) {
+  const std::optional<Start::State>& stored = reply.request.start_state;
+  if (stored && stored != Start::State::cancelled) has_result_[reply.server] = true;
 }
 
 void OccurrenceProgress::finish_start(const LeaseContext& context, const AttemptReplies& replies,
@@ -70,7 +68,7 @@ Starts OccurrenceProgress::other_starts(const LeaseContext& context,
 
 /// A result goes to every server that lacks it, which also restores a lost or missed success.
 bool OccurrenceProgress::needs_record(const LeaseContext& context, std::size_t server) const {
-  return result_ ? !has_result_[server] : context.servers[server].may_have_start;
+  return result_ ? !has_result_[server] : context.servers[server].may_have_start();
 }
 
 bool OccurrenceProgress::is_result_recorded(const LeaseContext& context) const {

@@ -27,7 +27,7 @@ class OccurrenceProgress {
   /// Handles the starts that `server` has reported. A success among them becomes result().
   void read_record(LeaseContext& context, std::size_t server, const Starts& starts);
   /// Records that a server has executed a release, and so has stored its result or cancellation.
-  void confirm_release(LeaseContext& context, const CompletedRequest& reply);
+  void confirm_release(const CompletedRequest& reply);
   /// Makes later acquires omit `max_starts`, so that no server refuses the lock by its own count.
   void ignore_server_counts() { ignores_server_counts_ = true; }
   /// Records whether the last attempt has failed because --attempts is used up.

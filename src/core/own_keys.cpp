@@ -10,13 +10,13 @@ void OwnKeys::on_acquire_reply(LeaseContext& context, const CompletedRequest& re
   if (reply.code() != ReplyCode::granted) return;
   ServerState& server = context.servers[reply.server];
   // No release may be pending, because it would delete the key that was just granted.
-  RR_ASSERT(!server.pending_release);
-  server.in_history = true;
+  RR_ASSERT(!server.pending_release());
+  server.on_key_counted();
   key.counter = reply.outcome.fence;
   extend(context, reply);
 }
 
-void OwnKeys::on_renew_reply(LeaseContext& context, const CompletedRequest& reply) {
+void OwnKeys::on_renew_reply(const LeaseContext& context, const CompletedRequest& reply) {
   Key& key = keys_[reply.server];
   if (reply.code() == ReplyCode::granted) {
     extend(context, reply);
@@ -26,7 +26,6 @@ void OwnKeys::on_renew_reply(LeaseContext& context, const CompletedRequest& repl
   } else if (lacks_our_key(reply.code())) {
     mark_lost(reply);
     key.missing_at = reply.request.sent;
-    context.servers[reply.server].may_have_key = false;
   }
 }
 

@@ -32,7 +32,7 @@ class OwnKeys {
   /// Records the reply to an acquire or heal of this attempt.
   void on_acquire_reply(LeaseContext& context, const CompletedRequest& reply);
   /// Records the reply to a renewal of this attempt. After an error the lease end still applies.
-  void on_renew_reply(LeaseContext& context, const CompletedRequest& reply);
+  void on_renew_reply(const LeaseContext& context, const CompletedRequest& reply);
   /// Records that `reply` has not found our key on a server that had it.
   void mark_lost(const CompletedRequest& reply);
   /// Records that another run has, or has had, the key on `server`.

@@ -14,7 +14,7 @@ Duration min_round_interval(const LeaseContext& context) {
 }
 
 bool accepts_request(const ServerState& server) {
-  return server.is_idle() && !server.report.duplicate_of;
+  return server.is_idle() && !server.report().duplicate_of;
 }
 
 }  // namespace
@@ -24,21 +24,21 @@ void Renewal::start(LeaseContext& context, const OwnKeys& keys, const AttemptRep
   round_began_ = replies.began();
   next_round_at_ = round_began_ + config.timing.renew_interval;
   for (std::size_t i = 0; i < context.servers.size(); ++i) {
-    TimePoint& retry_at = context.servers[i].retry_at;
-    retry_at = TimePoint::never();
+    ServerState& server = context.servers[i];
+    server.cancel_retry();
     if (keys[i].is_ours) continue;
     if (!replies.has_replied(i)) {
       // A request of an earlier attempt, or the release of another slot, may still be pending. Send
       // the acquire as soon as that completes.
-      retry_at = context.now;
+      server.schedule_retry(context.now);
     } else if (replies.has_replied(context, i, ReplyCode::below_min_uptime)) {
       // Only a heal can set the key there, so begin the round that confirms the lease early.
       next_round_at_ = round_began_ + min_round_interval(context);
     } else if (replies.has_replied(context, i, ReplyCode::held)) {
-      retry_at =
-          context.now + random_between(context.random, kMinContendedRetry, kMaxContendedRetry);
+      server.schedule_retry(context.now +
+                            random_between(context.random, kMinContendedRetry, kMaxContendedRetry));
     } else {
-      retry_at = context.now + context.error_backoff();
+      server.schedule_retry(context.now + context.error_backoff());
     }
   }
   if (config.min_hold <= config.timing.ttl) return;
@@ -65,10 +65,10 @@ void Renewal::send_due(LeaseContext& context, const OwnKeys& keys) {
     std::uint64_t& last_round = key.is_ours ? progress_[i].renewed_in : progress_[i].restored_in;
     const bool awaits_confirmations = !key.is_ours && key.missing_at > TimePoint::past() &&
                                       !is_retaking() && !is_confirmed(context, keys, i);
-    const bool is_due = server.retry_at <= now || (last_round < round_ && !awaits_confirmations);
+    const bool is_due = server.retry_at() <= now || (last_round < round_ && !awaits_confirmations);
     if (!is_due) continue;
     last_round = round_;
-    server.retry_at = TimePoint::never();
+    server.cancel_retry();
     context.send(i, {.kind = key.is_ours ? RequestKind::renew : restore_kind(context, keys, i),
                      .attempt = context.attempt,
                      .fence = keys.fence(),
@@ -84,7 +84,7 @@ RequestKind Renewal::restore_kind(const LeaseContext& context, const OwnKeys& ke
   const OwnKeys::Key& key = keys[server];
   const bool may_heal = key.missing_at > TimePoint::past() && is_confirmed(context, keys, server);
   const bool may_retake = is_retaking() && key.is_lost;
-  if ((may_heal || may_retake) && context.servers[server].up) return RequestKind::heal;
+  if ((may_heal || may_retake) && context.servers[server].is_up()) return RequestKind::heal;
   return key.is_lost ? RequestKind::renew : RequestKind::acquire;
 }
 
@@ -115,7 +115,7 @@ void Renewal::on_renew_reply(LeaseContext& context, OwnKeys& keys, const Complet
   if (reply.code() == ReplyCode::granted) {
     progress_[reply.server].errors = 0;
   } else if (lacks_our_key(reply.code())) {
-    context.servers[reply.server].retry_at = TimePoint::never();
+    context.servers[reply.server].cancel_retry();
     // During a retake, make the restore due at once instead of in the next round.
     if (is_retaking()) progress_[reply.server].restored_in = 0;
     request_confirmations(context, reply.request);
@@ -134,9 +134,10 @@ void Renewal::on_restore_reply(LeaseContext& context, OwnKeys& keys,
     if (lacks_our_key(reply.code())) keys.mark_foreign(index);
     if (reply.code() == ReplyCode::below_min_uptime) request_confirmations(context, reply.request);
     schedule_retry(context, keys, index);
-  } else if (context.detect_duplicate(index)) {
+  } else if (const std::optional<ServerIndex> other = context.find_duplicate(index)) {
     // Do not count the key: this server is listed twice, and its other entry votes and releases.
-    server.may_have_key = false;
+    server.on_listed_twice(*other);
+    server.on_key_disowned();
   } else if (is_retaking() && reply.outcome.fence > keys.fence()) {
     // Give up the retake: the fencing counter shows that another run has held the lock meanwhile.
     keys.mark_foreign(index);
@@ -145,13 +146,13 @@ void Renewal::on_restore_reply(LeaseContext& context, OwnKeys& keys,
     progress_[index].errors = 0;
     // A key that was requested before this round began still has to be renewed in this round.
     progress_[index].renewed_in = reply.request.sent >= round_began_ ? round_ : 0;
-    server.retry_at = TimePoint::never();
+    server.cancel_retry();
   }
 }
 
 void Renewal::on_disconnect(LeaseContext& context, const OwnKeys& keys, std::size_t server) {
   const ServerState& state = context.servers[server];
-  if (keys[server].is_ours && !state.pending && state.retry_at.is_never())
+  if (keys[server].is_ours && !state.pending() && state.retry_at().is_never())
     schedule_retry(context, keys, server);
 }
 
@@ -160,11 +161,12 @@ void Renewal::on_disconnect(LeaseContext& context, const OwnKeys& keys, std::siz
 /// a contender, which may be released soon.
 void Renewal::schedule_retry(LeaseContext& context, const OwnKeys& keys, std::size_t server) {
   ServerState& state = context.servers[server];
-  const int max_doublings = state.report.reply_code == ReplyCode::held ? 2 : 8;
+  const int max_doublings = state.report().reply_code == ReplyCode::held ? 2 : 8;
   const int doublings = std::min(progress_[server].errors++, max_doublings);
   Duration delay = context.error_backoff();
   if (is_confirmed(context, keys, server)) delay = delay * (std::int64_t{1} << doublings);
-  state.retry_at = context.now + delay < next_round_at_ ? context.now + delay : TimePoint::never();
+  const TimePoint when = context.now + delay;
+  state.schedule_retry(when < next_round_at_ ? when : TimePoint::never());
 }
 
 std::optional<Loss> Renewal::check_validity(LeaseContext& context, OwnKeys& keys,
@@ -196,7 +198,7 @@ std::optional<Loss> Renewal::check_validity(LeaseContext& context, OwnKeys& keys
 TimePoint Renewal::wakeup(const LeaseContext& context, const OwnKeys& keys) const {
   TimePoint when = is_retaking() ? retake_until_ : keys.valid_until();
   for (const ServerState& server : context.servers) {
-    if (accepts_request(server)) when = std::min({when, next_round_at_, server.retry_at});
+    if (accepts_request(server)) when = std::min({when, next_round_at_, server.retry_at()});
   }
   return when;
 }

@@ -32,7 +32,7 @@ constexpr Duration kMaxTieRoundTrip = Duration::seconds(1);
 bool wins_tie(const LeaseContext& context, const AttemptReplies& replies, const OwnKeys& keys) {
   const auto has_smaller_id = [&](std::size_t i) {
     return replies.has_replied(context, i, ReplyCode::held) &&
-           context.servers[i].report.holder.id < context.config.id;
+           context.servers[i].report().holder.id < context.config.id;
   };
   return keys.count() > 0 && context.count(has_smaller_id) == 0;
 }
@@ -173,7 +173,7 @@ Duration RetryPolicy::next_poll_interval(const LeaseContext& context, const Atte
   if (wins_tie(context, replies, keys)) return backoff;
   Duration round_trip = kMinTieRoundTrip;
   for (const ServerState& server : context.servers)
-    round_trip = std::clamp(server.report.round_trip, round_trip, kMaxTieRoundTrip);
+    round_trip = std::clamp(server.report().round_trip, round_trip, kMaxTieRoundTrip);
   // After losing a first tie, retry while the winner holds the lock, and so skip the job. It is
   // held from half a round trip on, when the winner's acquires arrive, until at least a whole one.
   if (ties_ == 1 && !waits_) return round_trip * 3 / 4;

@@ -32,8 +32,8 @@ void send_for_vote(const Vote::Inputs& in, std::size_t server, RequestKind kind)
 TimePoint overdue_at(const LeaseContext& context, const AttemptReplies& replies,
                      const ServerState& server) {
   const std::optional<PendingRequest>& awaited =
-      server.pending ? server.pending : server.pending_release;
-  if (!awaited || server.report.overdue) return TimePoint::never();
+      server.pending() ? server.pending() : server.pending_release();
+  if (!awaited || server.report().overdue) return TimePoint::never();
   const Timing& timing = context.config.timing;
   if (!timing.strict_node_timeout && replies.reply_count() == 0) {
     // No server has replied, so a new attempt would be no faster. Give up just before the
@@ -46,11 +46,12 @@ TimePoint overdue_at(const LeaseContext& context, const AttemptReplies& replies,
     return std::clamp(observed * 2, timing.node_timeout, timing.renew_interval);
   };
   if (!awaited->written_at.is_never())
-    return awaited->written_at + timeout(server.report.round_trip);
+    return awaited->written_at + timeout(server.report().round_trip);
   // The server is still connecting. Do not wait long if a contender may need the keys that we have.
-  if (replies.max_holder_count(context) > 0) return awaited->sent + timeout(server.report.latency);
+  if (replies.max_holder_count(context) > 0)
+    return awaited->sent + timeout(server.report().latency);
   if (timing.strict_node_timeout) return TimePoint::never();
-  return awaited->sent + std::max(timeout(server.report.latency), kConnectWait);
+  return awaited->sent + std::max(timeout(server.report().latency), kConnectWait);
 }
 
 /// How many servers have reported a holder whose report satisfies `predicate`.
@@ -58,18 +59,26 @@ template <class Predicate>
 std::size_t count_held(const Vote::Inputs& in, const Predicate& predicate) {
   return in.context.count([&](std::size_t i) {
     return in.replies.has_replied(in.context, i, ReplyCode::held) &&
-           predicate(in.context.servers[i].report);
+           predicate(in.context.servers[i].report());
   });
 }
 
 /// Whether the list names a server twice, which would vote twice, or a Sentinel, which cannot vote.
-bool detect_invalid_list(const Vote::Inputs& in) {
+bool is_list_invalid(const Vote::Inputs& in) {
   const auto is_invalid = [&in](std::size_t i) {
     return in.replies.has_replied(i) &&
-           (in.context.detect_duplicate(i) ||
+           (in.context.find_duplicate(i) ||
             in.replies.has_replied(in.context, i, ReplyCode::is_sentinel));
   };
   return in.context.count(is_invalid) > 0;
+}
+
+/// Names the other entry in the report of each server that has replied and is listed twice.
+void mark_duplicates(LeaseContext& context, const AttemptReplies& replies) {
+  for (std::size_t i = 0; i < context.servers.size(); ++i) {
+    const std::optional<ServerIndex> other = context.find_duplicate(i);
+    if (other && replies.has_replied(i)) context.servers[i].on_listed_twice(*other);
+  }
 }
 
 /// Whether a running holder's key lives longer than our TTL. A restarted server may have lost that
@@ -100,7 +109,7 @@ std::optional<FailedAttempt> check_occurrence(const Vote::Inputs& in) {
       is_free || (in.replies.record_count() >= context.quorum() && paused_count(context) == 0);
   std::vector<std::string> holders;
   for (std::size_t i = 0; i < context.servers.size() && !is_free; ++i) {
-    if (in.replies.has_replied(i)) holders.push_back(context.servers[i].report.holder.id);
+    if (in.replies.has_replied(i)) holders.push_back(context.servers[i].report().holder.id);
   }
   const Starts starts = in.occurrence.other_starts(context, in.replies);
   if (knows_holders && is_exhausted(starts, context.config.max_starts, holders)) {
@@ -155,18 +164,18 @@ Retry retry_for_errors(const Vote::Inputs& in) {
   std::size_t failing = 0;   // servers that may be restarting
   for (std::size_t i = 0; i < context.servers.size(); ++i) {
     const ServerState& server = context.servers[i];
-    const ReplyCode code = server.report.reply_code;
+    const ReplyCode code = server.report().reply_code;
     if (!in.replies.has_replied(i)) {
       const bool timed_out =
-          context.config.timing.strict_node_timeout && server.report.overdue && server.up;
+          context.config.timing.strict_node_timeout && server.report().overdue && server.is_up();
       if (!timed_out) ++expected;
     } else if (code == ReplyCode::granted || code == ReplyCode::held ||
                code == ReplyCode::finished) {
       ++expected;
     } else if (code == ReplyCode::failed || code == ReplyCode::unknown) {
       // After a lost reply the server may have our key, which makes other hosts skip the job.
-      const bool may_block_others = code == ReplyCode::unknown && server.may_have_key;
-      if (server.report.transient || may_block_others) {
+      const bool may_block_others = code == ReplyCode::unknown && server.may_have_key();
+      if (server.report().transient || may_block_others) {
         ++expected;
       } else {
         ++failing;
@@ -211,25 +220,21 @@ FailedAttempt explain_lost_vote(const Vote::Inputs& in) {
 }  // namespace
 
 void Vote::send_acquire(const Inputs& in, std::size_t server) {
-  ServerReport& report = in.context.servers[server].report;
-  ServerReport previous = std::exchange(report, {});
-  report.uptime_hidden = previous.uptime_hidden;
-  report.code_if_lasting = previous.code_if_lasting;
-  report.round_trip = previous.round_trip;
-  report.latency = previous.latency;
-  report.previous_reason = std::move(previous.reason);
-  report.previous_holder = std::move(previous.holder.token);
+  in.context.servers[server].on_asked_to_vote();
   send_for_vote(in, server, RequestKind::acquire);
 }
 
 void Vote::mark_overdue(const Inputs& in) {
   for (ServerState& server : in.context.servers) {
-    if (overdue_at(in.context, in.replies, server) <= in.context.now) server.report.overdue = true;
+    if (overdue_at(in.context, in.replies, server) <= in.context.now) server.on_overdue();
   }
 }
 
 VoteResult Vote::evaluate(const Inputs& in) {
-  if (detect_invalid_list(in)) return FailedAttempt{Refusal::misconfigured, Retry::never};
+  if (is_list_invalid(in)) {
+    mark_duplicates(in.context, in.replies);
+    return FailedAttempt{Refusal::misconfigured, Retry::never};
+  }
   if (waits_for_records(in)) return VoteUndecided{};
   if (const std::optional<FailedAttempt> failure = check_occurrence(in)) return *failure;
   const Duration elapsed = in.context.now - in.replies.began();
@@ -266,11 +271,11 @@ VoteResult Vote::agree_on_fence(const Inputs& in) {
       ++agreeing;
       continue;
     }
-    if (key.is_ours && !server.pending && raise_targets_[i] < fence) {
+    if (key.is_ours && !server.pending() && raise_targets_[i] < fence) {
       raise_targets_[i] = fence;
       send_for_vote(in, i, RequestKind::renew);
     }
-    if ((server.pending || !in.replies.has_replied(i)) && !server.report.overdue) ++outstanding;
+    if ((server.pending() || !in.replies.has_replied(i)) && !server.report().overdue) ++outstanding;
   }
   if (agreeing + outstanding < context.quorum()) return kInconclusive;
   if (agreeing < context.quorum()) return VoteUndecided{};
@@ -302,9 +307,9 @@ bool Vote::waits_for_stragglers(const Inputs& in, Duration time) {
   const auto is_awaited = [&](std::size_t i) {
     const ServerState& server = context.servers[i];
     // No reply is imminent from a server that is disconnected or has a release pending.
-    if (!server.up || server.pending_release) return false;
-    const bool has_time = context.now < stragglers_until_ || server.suspect;
-    return has_time && !in.replies.has_replied(i) && !server.report.overdue;
+    if (!server.is_up() || server.pending_release()) return false;
+    const bool has_time = context.now < stragglers_until_ || server.is_suspect();
+    return has_time && !in.replies.has_replied(i) && !server.report().overdue;
   };
   return context.count(is_awaited) > 0;
 }

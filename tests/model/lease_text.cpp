@@ -254,15 +254,15 @@ core::Lease LeaseText::permuted(const core::Lease& lease, const Permutation& ord
 }
 
 core::RequestId LeaseText::request(const core::Lease& lease, std::size_t node, bool release) {
-  const auto& request =
-      release ? lease.context_.servers[node].pending_release : lease.context_.servers[node].pending;
+  const auto& request = release ? lease.context_.servers[node].pending_release()
+                                : lease.context_.servers[node].pending();
   RR_ASSERT(request);
   return request->id;
 }
 
 Duration LeaseText::sent_before(const core::Lease& lease, std::size_t node, bool release) {
-  const auto& request =
-      release ? lease.context_.servers[node].pending_release : lease.context_.servers[node].pending;
+  const auto& request = release ? lease.context_.servers[node].pending_release()
+                                : lease.context_.servers[node].pending();
   return request ? lease.now() - request->sent : Duration();
 }
 
