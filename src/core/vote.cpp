@@ -56,7 +56,7 @@ TimePoint overdue_at(const LeaseContext& context, const AttemptReplies& replies,
 
 /// How many servers have reported a holder whose report satisfies `predicate`.
 template <class Predicate>
-std::size_t count_held(const Vote::Inputs& in, const Predicate& predicate) {
+std::size_t count_held(const Vote::View& in, const Predicate& predicate) {
   return in.context.count([&](std::size_t i) {
     return in.replies.has_replied(in.context, i, ReplyCode::held) &&
            predicate(in.context.servers[i].report());
@@ -64,7 +64,7 @@ std::size_t count_held(const Vote::Inputs& in, const Predicate& predicate) {
 }
 
 /// Whether the list names a server twice, which would vote twice, or a Sentinel, which cannot vote.
-bool is_list_invalid(const Vote::Inputs& in) {
+bool is_list_invalid(const Vote::View& in) {
   const auto is_invalid = [&in](std::size_t i) {
     return in.replies.has_replied(i) &&
            (in.context.find_duplicate(i) ||
@@ -83,7 +83,7 @@ void mark_duplicates(LeaseContext& context, const AttemptReplies& replies) {
 
 /// Whether a running holder's key lives longer than our TTL. A restarted server may have lost that
 /// holder's key and yet satisfy the minimum uptime, which is derived from our TTL.
-bool holder_outlasts_ttl(const Vote::Inputs& in) {
+bool holder_outlasts_ttl(const Vote::View& in) {
   const auto outlasts = [&in](const ServerReport& report) {
     const Duration remaining = report.holder.slot_remaining.value_or(report.holder.remaining);
     return report.holder.is_running && !remaining.is_infinite() &&
@@ -93,13 +93,13 @@ bool holder_outlasts_ttl(const Vote::Inputs& in) {
 }
 
 /// Whether a late attempt has found the lock free on a quorum.
-bool is_free_too_late(const Vote::Inputs& in) {
+bool is_free_too_late(const Vote::View& in) {
   return in.replies.began_late(in.context) && in.replies.free_count() >= in.context.quorum() &&
          !holder_outlasts_ttl(in);
 }
 
 /// Why the occurrence cannot start, if the replies prove that.
-std::optional<FailedAttempt> check_occurrence(const Vote::Inputs& in) {
+std::optional<FailedAttempt> check_occurrence(const Vote::View& in) {
   const LeaseContext& context = in.context;
   if (in.occurrence.result()) return {{Refusal::already_done, Retry::never}};
   // --attempts counts as used up only if the holders are known, because an unfinished start may
@@ -125,7 +125,7 @@ std::optional<FailedAttempt> check_occurrence(const Vote::Inputs& in) {
 }
 
 /// Whether the outstanding replies can still complete a quorum that decides the result.
-bool may_reach_quorum(const Vote::Inputs& in) {
+bool may_reach_quorum(const Vote::View& in) {
   const LeaseContext& context = in.context;
   const std::size_t quorum = context.quorum();
   const std::size_t outstanding = in.replies.outstanding_count(context);
@@ -146,7 +146,7 @@ bool may_reach_quorum(const Vote::Inputs& in) {
 
 /// Whether a holder may have a quorum that includes servers which this host cannot use. Its token
 /// stays the same between our attempts, whereas that of a contender changes.
-bool may_be_held_on_unreachable(const Vote::Inputs& in) {
+bool may_be_held_on_unreachable(const Vote::View& in) {
   const auto has_changed = [](const ServerReport& report) {
     return report.holder.token.empty() || report.holder.token != report.previous_holder;
   };
@@ -158,7 +158,7 @@ bool may_be_held_on_unreachable(const Vote::Inputs& in) {
 }
 
 /// How long to retry if too few servers have voted, judged by the errors of the others.
-Retry retry_for_errors(const Vote::Inputs& in) {
+Retry retry_for_errors(const Vote::View& in) {
   const LeaseContext& context = in.context;
   std::size_t expected = 0;  // servers that will probably vote in the next attempt
   std::size_t failing = 0;   // servers that may be restarting
@@ -188,8 +188,14 @@ Retry retry_for_errors(const Vote::Inputs& in) {
   return may_recover ? Retry::until_outage_limit : Retry::never;
 }
 
+/// Whether some servers count too many starts, although the merged records permit one more, as
+/// check_occurrence() has found.
+bool is_refused_by_server_counts(const Vote::View& in) {
+  return in.replies.reply_count(in.context, ReplyCode::finished) > 0 && !in.context.is_late();
+}
+
 /// Why fewer than a quorum have granted the key.
-FailedAttempt explain_lost_vote(const Vote::Inputs& in) {
+FailedAttempt explain_lost_vote(const Vote::View& in) {
   const LeaseContext& context = in.context;
   const auto count = [&](ReplyCode code) { return in.replies.reply_count(context, code); };
   if (in.replies.max_holder_count(context) >= context.quorum())
@@ -201,12 +207,7 @@ FailedAttempt explain_lost_vote(const Vote::Inputs& in) {
   const std::size_t finished = count(ReplyCode::finished);
   if (in.keys.count() + count(ReplyCode::held) + finished < context.quorum())
     return {Refusal::unavailable, retry_for_errors(in)};
-  if (finished > 0 && !context.is_late()) {
-    // Some servers count too many starts, although the merged records permit one more. Retry, and
-    // let them grant the key regardless of their counts.
-    in.occurrence.ignore_server_counts();
-    return {Refusal::split, Retry::until_timeout};
-  }
+  if (is_refused_by_server_counts(in)) return {Refusal::split, Retry::until_timeout};
   // The vote is split only if another key may be a contender's. A pause or a retained lock, even on
   // one server, is a reason not to run.
   const auto may_be_contender = [](const ServerReport& report) {
@@ -231,27 +232,37 @@ void Vote::mark_overdue(const Inputs& in) {
 }
 
 VoteResult Vote::evaluate(const Inputs& in) {
-  if (is_list_invalid(in)) {
+  const View view{in.context, in.keys, in.occurrence, in.replies, in.retry};
+  if (is_list_invalid(view)) {
     mark_duplicates(in.context, in.replies);
     return FailedAttempt{Refusal::misconfigured, Retry::never};
   }
-  if (waits_for_records(in)) return VoteUndecided{};
-  if (const std::optional<FailedAttempt> failure = check_occurrence(in)) return *failure;
+  limit_wait_for_records(view);
+  if (waits_for_records(view)) return VoteUndecided{};
+  if (const std::optional<FailedAttempt> failure = check_occurrence(view)) return *failure;
   const Duration elapsed = in.context.now - in.replies.began();
   if (in.keys.count() >= in.context.quorum()) {
-    if (holder_outlasts_ttl(in)) return FailedAttempt{Refusal::unconfirmed, Retry::until_timeout};
+    if (holder_outlasts_ttl(view)) return FailedAttempt{Refusal::unconfirmed, Retry::until_timeout};
     // Fail if the run has become late during the vote. The replies may be old, so the next attempt
     // decides whether the occurrence is dropped.
     if (in.context.is_late()) return kInconclusive;
-    if (waits_for_stragglers(in, elapsed / kStragglerFraction)) return VoteUndecided{};
+    begin_wait_for_stragglers(in.context.now, elapsed / kStragglerFraction);
+    if (waits_for_stragglers(view)) return VoteUndecided{};
     return agree_on_fence(in);
   }
-  if (may_reach_quorum(in)) return VoteUndecided{};
+  if (may_reach_quorum(view)) return VoteUndecided{};
   // The vote is lost. A waiter joins only the queues of servers that have replied, so it gives the
   // slow ones as much time as the attempt has taken, up to kMaxStragglerWait.
   const bool joins_queues = in.context.config.use_queue && in.retry.waits();
-  if (joins_queues && waits_for_stragglers(in, elapsed)) return VoteUndecided{};
-  return explain_lost_vote(in);
+  if (joins_queues) {
+    begin_wait_for_stragglers(in.context.now, elapsed);
+    if (waits_for_stragglers(view)) return VoteUndecided{};
+  }
+  const FailedAttempt failure = explain_lost_vote(view);
+  // In the next attempt, let the servers grant the key regardless of their counts.
+  if (failure.why == Refusal::split && is_refused_by_server_counts(view))
+    in.occurrence.ignore_server_counts();
+  return failure;
 }
 
 /// Wins the vote once a quorum of the servers with our key have a fencing counter of at least the
@@ -285,25 +296,33 @@ VoteResult Vote::agree_on_fence(const Inputs& in) {
   return VoteWon{};
 }
 
-/// Whether the vote waits for more records of the occurrence. After a quorum has reported one, the
-/// other servers get the node timeout to report a success, as that quorum may have lost its data.
-/// If COMMAND cannot start anyway, the wait is short and ends well within --wait.
-bool Vote::waits_for_records(const Inputs& in) {
+/// Sets or shortens the wait for more records of the occurrence. After a quorum has reported one,
+/// the other servers get the node timeout to report a success, as that quorum may have lost its
+/// data. If COMMAND cannot start anyway, the wait is short and ends well within --wait.
+void Vote::limit_wait_for_records(const View& in) {
   const LeaseContext& context = in.context;
   const bool is_done = in.occurrence.result().has_value();
-  if (!is_done && in.replies.record_count() < context.quorum()) return false;
+  if (!is_done && in.replies.record_count() < context.quorum()) return;
   Duration limit = context.config.timing.node_timeout;
   if (is_done || in.replies.is_held_by_other(context))
     limit = std::min(context.config.timing.max_linger(), (in.retry.give_up_at() - context.now) / 2);
   records_until_ = std::min(records_until_, context.now + limit);
-  return context.now < records_until_ && in.replies.outstanding_count(context) > 0;
 }
 
-/// Whether a decided vote still waits for slow servers. The first call gives them about `time`.
-bool Vote::waits_for_stragglers(const Inputs& in, Duration time) {
-  const LeaseContext& context = in.context;
+bool Vote::waits_for_records(const View& in) const {
+  return !records_until_.is_never() && in.context.now < records_until_ &&
+         in.replies.outstanding_count(in.context) > 0;
+}
+
+/// Gives the slow servers about `time` from `now`. Only the first call of a vote has an effect.
+void Vote::begin_wait_for_stragglers(TimePoint now, Duration time) {
   if (stragglers_until_.is_never())
-    stragglers_until_ = context.now + std::clamp(time, kMinStragglerWait, kMaxStragglerWait);
+    stragglers_until_ = now + std::clamp(time, kMinStragglerWait, kMaxStragglerWait);
+}
+
+/// Whether a decided vote still waits for slow servers, after begin_wait_for_stragglers().
+bool Vote::waits_for_stragglers(const View& in) const {
+  const LeaseContext& context = in.context;
   const auto is_awaited = [&](std::size_t i) {
     const ServerState& server = context.servers[i];
     // No reply is imminent from a server that is disconnected or has a release pending.

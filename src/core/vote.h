@@ -36,6 +36,16 @@ class Vote {
     const RetryPolicy& retry;
   };
 
+  /// The same parts, read-only. A const Inputs is not enough for a query, because its references
+  /// still allow changes.
+  struct View {
+    const LeaseContext& context;
+    const OwnKeys& keys;
+    const OccurrenceProgress& occurrence;
+    const AttemptReplies& replies;
+    const RetryPolicy& retry;
+  };
+
   /// Sends the acquire of this attempt to `server`, which must be idle.
   static void send_acquire(const Inputs& in, std::size_t server);
   /// Flags the servers whose reply is late, so that the vote stops waiting for them.
@@ -51,8 +61,10 @@ class Vote {
 
  private:
   VoteResult agree_on_fence(const Inputs& in);
-  bool waits_for_records(const Inputs& in);
-  bool waits_for_stragglers(const Inputs& in, Duration time);
+  void limit_wait_for_records(const View& in);
+  bool waits_for_records(const View& in) const;
+  void begin_wait_for_stragglers(TimePoint now, Duration time);
+  bool waits_for_stragglers(const View& in) const;
 
   std::vector<FencingToken> raise_targets_;  ///< by server: the last counter that was requested
   TimePoint records_until_ = TimePoint::never();     ///< the end of waits_for_records()
