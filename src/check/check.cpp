@@ -168,7 +168,7 @@ class MasterCheck : public client::Pipeline {
     });
   }
 
-  /// The optional keys that a real run would still use after LeaseClient::simplify().
+  /// The optional keys that a real run would still use after KeyFallbacks::simplify().
   TrialOptions trial_options() const {
     const bool skips_pause = redis::is_key_denied(facts.pause_error);
     return {.key = key,
