@@ -115,7 +115,7 @@ std::optional<std::string> escaped_name(std::string_view glob) {
 store::Holder own_origin(const std::string& note) {
   const std::string text = store::format_origin({.host = os::host_name(),
                                                  .pid = ::getpid(),
-                                                 .since = os::wall_ms() / 1000,
+                                                 .since = os::wall_now(),
                                                  .user = os::user_name(),
                                                  .note = note});
   // Parsing yields the escaped and truncated text that other hosts will see.

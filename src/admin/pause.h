@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "base/wall_time.h"
 #include "client/batch_client.h"
 #include "config/config.h"
 #include "job/job.h"
@@ -22,8 +23,8 @@ struct PauseChange : store::GlobPause {
 struct PauseTarget {
   PauseTarget(const config::Config& config, const job::Job& job, const PauseChange& change);
 
-  /// The commands that record a pause of length `remaining` from `now_ms` (ms since the epoch).
-  std::vector<redis::Command> mark_commands(std::int64_t now_ms, Duration remaining) const;
+  /// The commands that record a pause of length `remaining` from `now`.
+  std::vector<redis::Command> mark_commands(WallTimeMs now, Duration remaining) const;
 
   /// The job's NAME; not sanitized.
   std::string name;
@@ -38,7 +39,7 @@ struct PauseTarget {
   /// Set if --pause NAME has something to acknowledge.
   std::optional<store::Acknowledgement> acknowledgement;
   /// The job's due time, if that has been reached or its run has failed; see job::is_behind().
-  std::optional<std::int64_t> missed;
+  std::optional<WallTime> missed;
   /// For --resume: the times that the pause has skipped.
   std::optional<job::MissedTimes> skipped;
 };

@@ -2,11 +2,13 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <chrono>
 #include <map>
 #include <utility>
 
 #include "admin/pause.h"
 #include "base/printable.h"
+#include "base/wall_time.h"
 #include "inspect/schedule_text.h"
 #include "report/format.h"
 #include "report/holder_text.h"
@@ -14,8 +16,8 @@
 namespace redlock::admin {
 namespace {
 
-/// Skipped times are an error, or a warning if the job runs again within this many seconds.
-constexpr std::int64_t kRunsAgainSoon = 3600;
+/// Skipped times are an error, or a warning if the job runs again within this time.
+constexpr Seconds kRunsAgainSoon = std::chrono::hours(1);
 
 /// Whether the user has evidently intended that `change` removes the pause `removed`.
 bool is_intended(const PauseChange& change, const store::GlobPause& removed) {

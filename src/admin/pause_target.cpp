@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "admin/pause.h"
+#include "base/wall_time.h"
 #include "job/job_state.h"
 
 namespace redlock::admin {
@@ -9,17 +10,16 @@ namespace {
 
 /// Older periods are dropped, so their times count as missed again.
 constexpr std::size_t kMaxPeriods = 32;
-/// A pause also skips a time up to this many seconds before it, because cron starts jobs late.
-constexpr std::int64_t kStartDelay = 5;
+/// A pause also skips a time up to this long before it, because cron starts jobs late.
+constexpr Seconds kStartDelay{5};
 
 /// What a --pause NAME at `time` acknowledges: the failures that `job` shows, so that it can name
 /// them, but no run in progress. A fast clock can make a failure seem to end after `time`.
-store::Acknowledgement acknowledgement_of(const job::Job& job, std::int64_t time) {
-  std::int64_t failures = time - 1;
-  if (const job::Run* const run = job.last_ended())
-    failures = std::max(failures, run->started + run->took.value_or(Duration()).ms() / 1000);
+store::Acknowledgement acknowledgement_of(const job::Job& job, WallTime time) {
+  WallTime failures = time - Seconds(1);
+  if (const job::Run* const run = job.last_ended()) failures = std::max(failures, run->ended());
   if (const job::Run* const run = job.history.running())
-    failures = std::clamp<std::int64_t>(run->started - 1, 0, failures);
+    failures = std::clamp(run->started - Seconds(1), kEpoch, failures);
   return {.failures = failures, .misses = time};
 }
 
@@ -44,17 +44,17 @@ PauseTarget::PauseTarget(const config::Config& config, const job::Job& job,
   if (change.resumes) skipped = job::skipped_by_last_pause(job);
 }
 
-std::vector<redis::Command> PauseTarget::mark_commands(std::int64_t now_ms,
-                                                       Duration remaining) const {
+std::vector<redis::Command> PauseTarget::mark_commands(WallTimeMs now, Duration remaining) const {
   if (!pause_log) return {};
-  const std::int64_t end =
-      remaining.is_infinite() ? store::kEndless : (now_ms + remaining.ms()) / 1000;
+  const WallTime end =
+      remaining.is_infinite() ? kEndOfTime : whole_seconds(now + whole_ms(remaining));
   store::PauseLog updated = *pause_log;
-  updated.time = now_ms / 1000;
+  updated.time = whole_seconds(now);
   if (!is_paused) updated.periods.push_back({.begin = updated.time - kStartDelay});
   updated.periods.back().end = end;
   if (updated.periods.size() > kMaxPeriods) updated.periods.erase(updated.periods.begin());
-  if (!acknowledgement) return {store::pause_log_command(key, updated, missed ? *missed - 1 : end)};
+  if (!acknowledgement)
+    return {store::pause_log_command(key, updated, missed ? *missed - Seconds(1) : end)};
   return {store::pause_log_command(key, updated, end),
           store::acknowledge_command(key, *acknowledgement)};
 }

@@ -1,6 +1,7 @@
 // Sends the requests that pause or resume jobs. The jobs of one page share a connection and its
 // round trips. A name is a page of one job.
 #include <algorithm>
+#include <chrono>
 #include <functional>
 #include <list>
 #include <map>
@@ -8,6 +9,7 @@
 #include "admin/pause.h"
 #include "admin/write_pipeline.h"
 #include "base/text.h"
+#include "base/wall_time.h"
 #include "os/clock.h"
 #include "store/keys.h"
 
@@ -43,7 +45,7 @@ class PauseUpdate : public WritePipeline {
           parse_integer<std::uint32_t>(time.elements.empty() ? "" : time.elements[0].text);
       if (seconds) {
         const int microseconds = parse_integer<int>(time.elements.back().text).value_or(0);
-        now_ms_ = (std::int64_t{*seconds} * 1000) + (microseconds / 1000);
+        now_ = from_unix(*seconds) + std::chrono::milliseconds(microseconds / 1000);
       }
       for (std::size_t i = 0; i < page.size(); ++i) update_pause_key(*page[i], jobs[i]);
     });
@@ -70,7 +72,7 @@ class PauseUpdate : public WritePipeline {
       if (job.code != Code::ok) return;
       // An error is ignored, because the pause is in effect, and a refused run leaves a mark too.
       const Duration remaining = job.pause ? job.pause->remaining : Duration();
-      for (redis::Command& mark : target.mark_commands(os::wall_ms(), remaining))
+      for (redis::Command& mark : target.mark_commands(os::wall_now_ms(), remaining))
         send(std::move(mark), [](const redis::Reply&) {});
       // If no pause is left, notifies the waiters. If that fails, they find out by polling.
       if (!job.pause) send(store::notify_command(target.key), [](const redis::Reply&) {});
@@ -79,12 +81,12 @@ class PauseUpdate : public WritePipeline {
   }
 
   redis::Command command(const PauseTarget& target, const std::string& key) const {
-    if (!change_.resumes) return store::pause_command(key, change_, now_ms_);
-    return store::resume_command(key, target.is_named ? "" : change_.glob, now_ms_);
+    if (!change_.resumes) return store::pause_command(key, change_, now_);
+    return store::resume_command(key, target.is_named ? "" : change_.glob, now_);
   }
 
   const PauseChange& change_;
-  std::int64_t now_ms_ = os::wall_ms();
+  WallTimeMs now_ = os::wall_now_ms();
 };
 
 /// Merges the servers' results for the job at `position` in the page, and adds to `problems`.

@@ -3,11 +3,13 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <chrono>
 #include <functional>
 #include <set>
 
 #include "admin/actions.h"
 #include "admin/outage_wait.h"
+#include "base/wall_time.h"
 #include "client/notice_vote.h"
 #include "inspect/actions.h"
 #include "os/clock.h"
@@ -17,11 +19,11 @@
 namespace redlock::admin {
 namespace {
 
-/// The quiet period of an alert that is never repeated, in seconds.
-constexpr std::int64_t kForever = 100LL * 365 * 86'400;
-/// A quiet period ends up to this many seconds early, because cron starts each check with a
+/// The quiet period of an alert that is never repeated.
+constexpr Seconds kForever = std::chrono::days(100 * 365);
+/// A quiet period ends up to this much early, because cron starts each check with a
 /// different delay. Otherwise a daily check with --remind 1d would skip every other day.
-constexpr std::int64_t kStartJitter = 30;
+constexpr Seconds kStartJitter{30};
 
 /// A text that identifies the check by its options. Different checks may have different recipients,
 /// so each has its own state.
@@ -44,9 +46,9 @@ std::vector<client::NoticeVote> vote(const config::Config& config, client::Batch
                                      const std::set<std::size_t>& failing) {
   if (alerts.empty()) return {};
   const std::string check = check_id(config);
-  const std::int64_t now = os::wall_ms() / 1000;
-  const std::int64_t interval = std::min(config.inspect.remind->ms() / 1000, kForever);
-  const std::int64_t quiet = interval - std::min(interval / 100, kStartJitter);
+  const WallTime now = os::wall_now();
+  const Seconds interval = std::min(whole_seconds(*config.inspect.remind), kForever);
+  const Seconds quiet = interval - std::min(interval / 100, kStartJitter);
   const std::string run = os::random_id();
   std::vector<store::NoticeRequest> requests;
   for (const inspect::Alert* const alert : alerts) {
@@ -55,7 +57,7 @@ std::vector<client::NoticeVote> vote(const config::Config& config, client::Batch
         {.key = alert->job.value_or(check_key(config)),
          .notice = {.cause = fmt::format("remind:{:016x}", cause), .time = now},
          .candidate = {now + (alert->topic == inspect::kFirstCheck ? kForever : quiet), run},
-         .since = alert->since});
+         .since = to_unix(alert->since.value_or(kEpoch))});
   }
   const auto send = [&] {
     return client::vote_on_notices(client, requests, config.servers.urls.size(), failing);

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "base/printable.h"
+#include "base/wall_time.h"
 #include "os/clock.h"
 #include "os/entropy.h"
 #include "os/identity.h"
@@ -114,7 +115,7 @@ class Trial : public KeyRemoval {
     const store::LeaseParameters second = new_run(occurrence);
     expect("acquiring a lock", first, acquire(first), core::ReplyCode::granted);
     store::Request renewal = request_for(first, core::RequestKind::renew);
-    renewal.fence = FencingToken(static_cast<std::uint64_t>(started_ms_));
+    renewal.fence = FencingToken(static_cast<std::uint64_t>(to_unix_ms(started_)));
     expect("renewing a lock", first, renewal, core::ReplyCode::granted);
     expect("finding a held lock", second, acquire(second), core::ReplyCode::held);
     queue(second);
@@ -130,11 +131,11 @@ class Trial : public KeyRemoval {
     run.run_id = os::random_id();
     run.ttl = kTrialTtl;
     const store::Holder origin{
-        .host = os::host_name(), .pid = ::getpid(), .since = started_ms_ / 1000};
+        .host = os::host_name(), .pid = ::getpid(), .since = whole_seconds(started_)};
     run.token = [id = run.run_id, origin](core::Attempt attempt) {
       return store::make_token(id, attempt, origin);
     };
-    run.wall_ms = [ms = started_ms_](core::Attempt) { return ms; };
+    run.wall_ms = [ms = to_unix_ms(started_)](core::Attempt) { return ms; };
     // This makes the script read the uptime as for --min-uptime, but without refusing the lock.
     run.multiple_servers = reads_info_;
     run.occurrence = occurrence;
@@ -233,7 +234,7 @@ class Trial : public KeyRemoval {
       return run != history->runs.end() && run->state_name() == result.second &&
              run->age < kTrialTtl;
     };
-    const bool intact = history && std::cmp_greater_equal(history->fence, started_ms_) &&
+    const bool intact = history && std::cmp_greater_equal(history->fence, to_unix_ms(started_)) &&
                         history->success_age && std::ranges::all_of(results_, is_recorded);
     if (!intact) report("reading back the history", reply);
   }
@@ -260,7 +261,7 @@ class Trial : public KeyRemoval {
   const TrialOptions options_;
   const std::vector<LockKey> slots_;
   const bool reads_info_;
-  const std::int64_t started_ms_ = os::wall_ms();
+  const WallTimeMs started_ = os::wall_now_ms();
   /// HistoryEntry::id and HistoryEntry::state_name() of each run that has ended.
   std::vector<std::pair<std::string, std::string>> results_;
 };

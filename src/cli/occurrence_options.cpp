@@ -3,6 +3,7 @@
 
 #include <utility>
 
+#include "base/wall_time.h"
 #include "cli/settings.h"
 #include "schedule/canonical_text.h"
 #include "schedule/day_fields.h"
@@ -20,16 +21,15 @@ T value_or_fail(Result<T> result) {
 }
 
 void apply_schedule(config::LockConfig& lock, const std::string& text, config::GetEnv get_env,
-                    std::int64_t now_ms) {
+                    WallTime now) {
   const auto [expression, own_zone] = value_or_fail(schedule::parse_schedule(text));
   // Use the time zone in the expression if it has one, and otherwise CRON_TZ.
   const char* const cron_tz = own_zone.empty() ? get_env("CRON_TZ") : own_zone.c_str();
   const schedule::UtcOffset zone =
       value_or_fail(own_zone.empty() ? schedule::time_zone(cron_tz, get_env("TZ"))
                                      : schedule::shared_zone(own_zone));
-  const std::int64_t now = now_ms / 1000;
   const schedule::Occurrence current = schedule::current_occurrence(expression, zone, now);
-  if (current.next_due - now > schedule::kMaxSearchSeconds) {
+  if (current.next_due - now > schedule::kMaxSearch) {
     fail(
         "--schedule: daylight saving time skips every scheduled time in this zone; use another "
         "hour, or UTC");
@@ -45,7 +45,7 @@ void apply_schedule(config::LockConfig& lock, const std::string& text, config::G
 
 }  // namespace
 
-void resolve_occurrence(Settings& settings, config::GetEnv get_env, std::int64_t now_ms) {
+void resolve_occurrence(Settings& settings, config::GetEnv get_env, WallTime now) {
   config::OccurrenceConfig& occurrence = settings.lock.occurrence;
   if (settings.max_delay && !settings.schedule) fail("--max-delay requires --schedule");
   if (!settings.schedule && !occurrence.exists()) {
@@ -68,7 +68,7 @@ void resolve_occurrence(Settings& settings, config::GetEnv get_env, std::int64_t
   occurrence.max_starts = settings.attempts.value_or(settings.schedule ? 1 : 0);
   occurrence.max_delay = settings.max_delay.value_or(Duration::infinite());
   occurrence.may_poll = settings.max_delay || occurrence.max_starts != 1;
-  if (settings.schedule) apply_schedule(settings.lock, *settings.schedule, get_env, now_ms);
+  if (settings.schedule) apply_schedule(settings.lock, *settings.schedule, get_env, now);
 }
 
 }  // namespace redlock::cli

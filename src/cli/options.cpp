@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "base/printable.h"
 #include "base/text.h"
+#include "base/wall_time.h"
 #include "cli/command_line.h"
 #include "cli/presets.h"
 #include "cli/settings.h"
@@ -211,10 +212,10 @@ std::variant<config::Config, Information, UsageError> parse_options(
     resolve_servers(settings, get_env);
     resolve_slots(settings);
     resolve_opposing_options(settings);
-    const std::int64_t now_ms = os::wall_ms();
-    resolve_occurrence(settings, get_env, now_ms);
+    const WallTimeMs now = os::wall_now_ms();
+    resolve_occurrence(settings, get_env, whole_seconds(now));
     resolve_timing(settings);
-    settings.lock.limits = wait_limits(settings, now_ms);
+    settings.lock.limits = wait_limits(settings, now);
     // Check the operands last: if an option took NAME as its value, that is the error to report.
     if (settings.action == config::Action::run) {
       // Leave the report files alone after an error from here on, because NAME may be wrong.

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "base/wall_time.h"
 #include "cli/option_value.h"
 #include "cli/options.h"
 
@@ -49,16 +50,15 @@ struct Settings : config::Config {
 /// files, so that a wrong path is reported before a server is contacted.
 void resolve_servers(Settings& settings, config::GetEnv get_env);
 
-/// Completes `settings.lock.occurrence`. `now_ms` counts from the epoch. Calls fail() for invalid
-/// input.
-void resolve_occurrence(Settings& settings, config::GetEnv get_env, std::int64_t now_ms);
+/// Completes `settings.lock.occurrence`. Calls fail() for invalid input.
+void resolve_occurrence(Settings& settings, config::GetEnv get_env, WallTime now);
 
 /// Sets the timing and the minimum uptime; the servers and the occurrence must be resolved. Calls
 /// fail() if the options do not fit into the TTL, and names a TTL into which they do.
 void resolve_timing(Settings& settings);
 
-/// The limits of a run that starts at `now_ms`. The servers and the occurrence must be resolved.
-core::WaitLimits wait_limits(const Settings& settings, std::int64_t now_ms);
+/// The limits of a run that starts at `now`. The servers and the occurrence must be resolved.
+core::WaitLimits wait_limits(const Settings& settings, WallTimeMs now);
 
 /// Checks the operands of a run; `line` must have a NAME. Calls fail() only if COMMAND could not be
 /// executed anyway, and otherwise adds to `settings.warnings`.

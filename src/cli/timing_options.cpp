@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/duration.h"
+#include "base/wall_time.h"
 #include "cli/settings.h"
 
 namespace redlock::cli {
@@ -75,7 +76,7 @@ std::string timing_error_text(const Settings& settings, core::TimingError error)
 
 void resolve_timing(Settings& settings) {
   const store::StartDetails& times = settings.lock.occurrence.details;
-  const Duration interval = Duration::seconds(times.next_due - times.due);
+  const Duration interval = to_duration(times.next_due - times.due);
   const core::Timing timing = settings.lock.has_auto_ttl
                                   ? auto_timing(settings, interval)
                                   : with_options(settings, core::Timing::for_ttl(settings.ttl));

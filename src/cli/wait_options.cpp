@@ -2,6 +2,7 @@
 // "Unavailable servers" in redlock-run(1) has the same rules as a table.
 #include <algorithm>
 
+#include "base/wall_time.h"
 #include "cli/settings.h"
 #include "schedule/occurrence.h"
 
@@ -19,11 +20,11 @@ constexpr Duration kScheduledOutageLimit = Duration::seconds(5LL * 60);
 constexpr Duration kFallbackLead = Duration::seconds(1);
 
 core::WaitLimits scheduled_limits(const Settings& settings, core::WaitLimits limits,
-                                  std::int64_t now_ms) {
+                                  WallTimeMs now) {
   const config::LockConfig& lock = settings.lock;
   const store::StartDetails& times = lock.occurrence.details;
-  const Duration until_due = Duration::milliseconds(times.due * 1000 - now_ms);
-  const Duration until_next = Duration::milliseconds(times.next_due * 1000 - now_ms);
+  const Duration until_due = to_duration(times.due - now);
+  const Duration until_next = to_duration(times.next_due - now);
   limits.lock = std::min(limits.lock, {until_next, Source::next_occurrence});
 
   // Do not wait if --on-error has a fallback, or for the default server, which may be a mistake.
@@ -32,8 +33,7 @@ core::WaitLimits scheduled_limits(const Settings& settings, core::WaitLimits lim
     limits.outage = {until_due + kScheduledOutageLimit, Source::schedule};
 
   // After `useful`, COMMAND could not start any more, or a run for the next occurrence may have.
-  WaitLimit useful(until_next - Duration::seconds(schedule::kLookAheadSeconds),
-                   Source::next_occurrence);
+  WaitLimit useful(until_next - to_duration(schedule::kLookAhead), Source::next_occurrence);
   if (!lock.occurrence.max_delay.is_infinite()) {
     const Duration until_late = until_due + lock.occurrence.max_delay;
     useful = std::min(useful, {until_late, Source::max_delay});
@@ -49,11 +49,11 @@ core::WaitLimits scheduled_limits(const Settings& settings, core::WaitLimits lim
 
 }  // namespace
 
-core::WaitLimits wait_limits(const Settings& settings, std::int64_t now_ms) {
+core::WaitLimits wait_limits(const Settings& settings, WallTimeMs now) {
   core::WaitLimits limits{.lock = {settings.lock.wait, Source::wait}};
   if (settings.connect_timeout)
     limits.outage = limits.answer = {*settings.connect_timeout, Source::connect_timeout};
-  if (settings.schedule) return scheduled_limits(settings, limits, now_ms);
+  if (settings.schedule) return scheduled_limits(settings, limits, now);
   // With -w, add no time beyond it, because -w limits the whole wait, as in flock(1).
   if (!limits.lock.is_none()) limits.outage = {};
   return limits;

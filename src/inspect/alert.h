@@ -1,13 +1,13 @@
 // A line of output of --overdue or --within, and the steps with which --remind limits them.
 #pragma once
 
-#include <cstdint>
 #include <functional>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "base/strong.h"
+#include "base/wall_time.h"
 #include "job/problem.h"
 #include "redis/url.h"
 #include "report/format.h"
@@ -25,8 +25,8 @@ struct Alert {
   std::string topic;
   /// The job that the alert is about; nullopt for a problem of the whole check.
   std::optional<LockKey> job = {};
-  /// When the problem began, in seconds since the epoch. An earlier report does not suppress it.
-  std::int64_t since = 0;
+  /// When the problem began, if that is known. An earlier report does not suppress it.
+  std::optional<WallTime> since = {};
   /// Whether this is a job's result, which goes to stdout. Other alerts are logged as errors.
   bool is_result = false;
   /// Whether another check has printed this alert recently, so that -q omits it.

@@ -7,6 +7,7 @@
 
 #include "base/duration.h"
 #include "base/printable.h"
+#include "base/wall_time.h"
 #include "config/exit_code.h"
 #include "inspect/actions.h"
 #include "inspect/history_metrics.h"
@@ -163,7 +164,7 @@ class HistoryOutput {
   }
 
   int export_metrics(bool is_complete) {
-    const std::int64_t now = job::current_time().seconds;
+    const WallTime now = job::current_time().wall;
     const std::optional<Error> error = report::replace_file(
         config_.inspect.metrics_file, report::WriteMode::shared,
         [&](const std::string& before) { return metrics_->text(before, now, is_complete); });

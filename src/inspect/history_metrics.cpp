@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "base/text.h"
+#include "base/wall_time.h"
 #include "redis/errors.h"
 #include "report/result_file.h"
 
@@ -70,9 +71,9 @@ HistoryMetrics::HistoryMetrics(const config::Config& config) {
 void HistoryMetrics::add(const job::Job& job) {
   const std::string label = report::metric_label("name", job.name);
   if (job.last_success() || is_success_expected(job))
-    add_series(kSuccessMetric, label, job.last_success().value_or(0));
+    add_series(kSuccessMetric, label, to_unix(job.last_success().value_or(kEpoch)));
   // If the due time is uncertain, this is its lower bound: an alert may be early, but never late.
-  if (job.schedule) add_series(kDueMetric, label, job.schedule->due);
+  if (job.schedule) add_series(kDueMetric, label, to_unix(job.schedule->due));
   add_series(kPausedMetric, label, job.pause ? 1 : 0);
 }
 
@@ -92,8 +93,7 @@ void HistoryMetrics::add_series(std::string_view metric, std::string labels, std
   series_[metric] += fmt::format("{}{{{}}} {}\n", metric, labels, value);
 }
 
-std::string HistoryMetrics::text(std::string_view before, std::int64_t now,
-                                 bool is_complete) const {
+std::string HistoryMetrics::text(std::string_view before, WallTime now, bool is_complete) const {
   const auto is_own_export = [this](std::string_view line) {
     return line.starts_with(kExportMetric) && glob_label_of(line) == glob_label_;
   };
@@ -102,7 +102,8 @@ std::string HistoryMetrics::text(std::string_view before, std::int64_t now,
   Series series = is_complete ? series_ : Series{{kServerMetric, series_.at(kServerMetric)}};
   const std::string labels = glob_label_.empty() ? "" : '{' + glob_label_ + '}';
   if (!keeps_jobs)
-    series[kExportMetric] = fmt::format("{}{} {}\n", kExportMetric, labels, is_complete ? now : 0);
+    series[kExportMetric] =
+        fmt::format("{}{} {}\n", kExportMetric, labels, is_complete ? to_unix(now) : 0);
   std::string text;
   for (const std::string_view line : split_words(before, "\n")) {
     const auto* const gauge = std::ranges::find(kGauges, report::metric_name(line), &Gauge::name);

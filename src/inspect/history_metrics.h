@@ -6,6 +6,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/wall_time.h"
 #include "config/config.h"
 #include "job/job.h"
 #include "job/problem.h"
@@ -24,10 +25,10 @@ class HistoryMetrics {
   void add_servers(const redis::ServerConfig& servers, const job::Problems& problems);
 
   /// Returns the file content `before` with our series in place of their previous values. The lines
-  /// of other globs, of runs and of other programs are kept. `now` is in seconds since the epoch.
+  /// of other globs, of runs and of other programs are kept.
   /// An incomplete listing updates only the server series; if there is no export time for this glob
   /// yet, it writes 0, so that an export that has never worked raises an alert too.
-  std::string text(std::string_view before, std::int64_t now, bool is_complete) const;
+  std::string text(std::string_view before, WallTime now, bool is_complete) const;
 
  private:
   /// The lines of each metric, by its name.

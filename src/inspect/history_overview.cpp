@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/printable.h"
+#include "base/wall_time.h"
 #include "report/table.h"
 
 namespace redlock::inspect {
@@ -61,7 +62,7 @@ void Overview::add(const job::Job& job) {
     if (!run->origin.host.empty()) cells[kHost] = run->origin.host;
   }
   if (job.schedule && job.schedule->next) {
-    cells[kNext] = "in " + rough_duration(Duration::seconds(*job.schedule->next - job.now));
+    cells[kNext] = "in " + rough_duration(to_duration(*job.schedule->next - job.now));
   } else if (job.is_schedule_unknown || (job.schedule && !job.schedule->problem.empty())) {
     cells[kNext] = "?";
   }

@@ -2,6 +2,7 @@
 
 #include <functional>
 
+#include "base/wall_time.h"
 #include "inspect/job_text.h"
 #include "inspect/output.h"
 #include "inspect/schedule_text.h"
@@ -56,7 +57,7 @@ std::string notice_json(const store::Notice& notice) {
       .done();
 }
 
-std::string time_json(std::optional<std::int64_t> time) {
+std::string time_json(std::optional<WallTime> time) {
   return time ? json_string(report::utc_time(*time)) : "null";
 }
 

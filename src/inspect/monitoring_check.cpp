@@ -3,10 +3,12 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <chrono>
 #include <initializer_list>
 
 #include "base/duration.h"
 #include "base/printable.h"
+#include "base/wall_time.h"
 #include "config/exit_code.h"
 #include "inspect/job_text.h"
 #include "inspect/output.h"
@@ -19,8 +21,8 @@ namespace redlock::inspect {
 namespace {
 
 constexpr int kExitCheckFailed = 1;
-/// After this many seconds, a pause without an end may have been forgotten.
-constexpr std::int64_t kForgottenPause = 7LL * 86'400;
+/// After this time, a pause without an end may have been forgotten.
+constexpr Seconds kForgottenPause = std::chrono::days(7);
 
 /// Joins the parts that are not empty.
 std::string with_semicolons(std::initializer_list<std::string> parts) {
@@ -42,9 +44,9 @@ std::string no_success_text(const job::RunHistory& history, Duration within) {
 
 /// The Alert::since of a job that has had a problem since `since`, and has needed a success by
 /// `deadline`. A run that lasts too long is the same problem each time, even if it then succeeds.
-std::int64_t problem_start(const job::Job& job, std::int64_t since, std::int64_t deadline) {
+std::optional<WallTime> problem_start(const job::Job& job, WallTime since, WallTime deadline) {
   const job::Run* const running = job.history.running();
-  return running != nullptr && running->started < deadline ? 0 : since;
+  return running != nullptr && running->started < deadline ? std::nullopt : std::optional(since);
 }
 
 }  // namespace
@@ -70,11 +72,11 @@ void MonitoringCheck::add_within(const job::Job& job) {
     const std::string age = format_duration(*job.history.success_age);
     return add_line(job, 0, with_semicolons({"succeeded " + age + " ago", pause}));
   }
-  const std::int64_t success = job.last_success().value_or(0);
+  const WallTime success = job.last_success().value_or(kEpoch);
   add_line(job, succeeded == job::Answer::no ? kExitCheckFailed : config::kExitUnavailable,
            with_semicolons({no_success_text(job.history, within), running_text(job),
                             last_run_text(job), pause}),
-           problem_start(job, success, success + (within.ms() / 1000)));
+           problem_start(job, success, success + whole_seconds(within)));
 }
 
 void MonitoringCheck::add_overdue(const job::Job& job) {
@@ -107,7 +109,7 @@ void MonitoringCheck::add_overdue(const job::Job& job) {
                                      alternation_text(job)}));
   }
   // A failure after a success is a new problem, even if it makes the same time due again.
-  const std::int64_t since = std::max(job.schedule->due, job.last_success().value_or(0));
+  const WallTime since = std::max(job.schedule->due, job.last_success().value_or(kEpoch));
   add_line(job, kExitCheckFailed,
            with_semicolons({overdue_text(job), due, running_text(job), last_run_text(job), pause,
                             alternation_text(job)}),
@@ -115,12 +117,12 @@ void MonitoringCheck::add_overdue(const job::Job& job) {
 }
 
 void MonitoringCheck::add_line(const job::Job& job, int code, const std::string& text,
-                               std::int64_t since) {
+                               std::optional<WallTime> since) {
   if (code_ == 0 || code == kExitCheckFailed) code_ = code;
   if (config_.output.json || (code == 0 && config_.output.log_level == LogLevel::error)) return;
   // A line without `since` gets a topic of its own, so that no earlier failure suppresses it.
   alerts_.push_back({.text = printable(job.name) + ": " + text,
-                     .topic = code == 0 ? "" : fmt::format("status {} {}", code, since > 0),
+                     .topic = code == 0 ? "" : fmt::format("status {} {}", code, since > kEpoch),
                      .job = job.key,
                      .since = since,
                      .is_result = true});

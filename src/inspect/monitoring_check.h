@@ -1,10 +1,12 @@
 // --within and --overdue: the checks of --history for monitoring.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "base/log.h"
+#include "base/wall_time.h"
 #include "config/config.h"
 #include "inspect/alert.h"
 #include "job/job.h"
@@ -32,7 +34,8 @@ class MonitoringCheck {
  private:
   void add_within(const job::Job& job);
   void add_overdue(const job::Job& job);
-  void add_line(const job::Job& job, int code, const std::string& text, std::int64_t since = 0);
+  void add_line(const job::Job& job, int code, const std::string& text,
+                std::optional<WallTime> since = {});
   void add_summary(const job::Problems& problems, Log& log);
 
   const config::Config& config_;

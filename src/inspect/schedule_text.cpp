@@ -6,6 +6,7 @@
 
 #include "base/duration.h"
 #include "base/printable.h"
+#include "base/wall_time.h"
 #include "job/job_state.h"
 #include "report/format.h"
 #include "schedule/canonical_text.h"
@@ -23,7 +24,7 @@ std::string next_run_text(const job::Job& job) {
   if (!schedule.next)
     return schedule.problem.empty() ? "" : "; next run unknown: " + schedule.problem;
   return fmt::format("; next run {}, in {}", report::local_time(*schedule.next),
-                     format_duration(Duration::seconds(*schedule.next - job.now)));
+                     format_duration(to_duration(*schedule.next - job.now)));
 }
 
 }  // namespace
@@ -37,7 +38,7 @@ std::string gap_text(const job::MissedTimes& gap) {
 }
 
 std::string overdue_text(const job::Job& job) {
-  return "overdue by " + format_duration(Duration::seconds(job.now - job.schedule->due));
+  return "overdue by " + format_duration(to_duration(job.now - job.schedule->due));
 }
 
 std::string undecided_text(const job::Job& job) {

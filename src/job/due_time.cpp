@@ -2,37 +2,40 @@
 
 #include <algorithm>
 
+#include "base/wall_time.h"
+
 namespace redlock::job {
 namespace {
 
-using schedule::kLookAheadSeconds;
+using schedule::kLookAhead;
 
-/// A scheduled time, or its bounds if this host cannot compute it. `latest` is then kUnknownTime.
+/// A scheduled time, or its bounds if this host cannot compute it. `latest` is then kEndOfTime.
 struct Bounds {
-  Time earliest = 0;
-  Time latest = 0;
+  WallTime earliest;
+  WallTime latest;
 };
 
 /// The scheduled time that `event` was run for, or an upper bound if it has stored none. A value
 /// that is too far in the future is replaced by the time of the event.
-Time own_time(const Event& event) {
+WallTime own_time(const Event& event) {
   if (event.has_schedule())
-    return event.details.due <= event.end() + kMaxEarlySeconds ? event.details.due : event.time;
+    return event.details.due <= event.end() + kMaxEarly ? event.details.due : event.time;
   // Uses the start time by the host's own clock, because that has selected the occurrence.
-  const Time by_host = event.run->origin.since;
-  return (by_host <= event.end() + kMaxEarlySeconds ? by_host : event.time) + kLookAheadSeconds;
+  const WallTime by_host = event.run->origin.since;
+  return (by_host <= event.end() + kMaxEarly ? by_host : event.time) + kLookAhead;
 }
 
 /// The scheduled time of `event`; its start time if the schedule cannot be computed.
-Time scheduled_time(const Event& event, ScheduledTimes& times) {
-  const Time own = own_time(event);
-  return event.has_schedule() ? own : times.occurrence_at(own - kLookAheadSeconds);
+WallTime scheduled_time(const Event& event, ScheduledTimes& times) {
+  const WallTime own = own_time(event);
+  return event.has_schedule() ? own : times.occurrence_at(own - kLookAhead);
 }
 
-/// The time up to which all scheduled times are done; 0 if the job has never succeeded. A success
-/// covers all times until its end, and its own time even if it has started early.
-Time done_until(const Job& job, const Events& events) {
-  Time time = job.history.success_age ? job.now - job.history.success_age->ms() / 1000 : 0;
+/// The time up to which all scheduled times are done; kEpoch if the job has never succeeded. A
+/// success covers all times until its end, and its own time even if it has started early.
+WallTime done_until(const Job& job, const Events& events) {
+  WallTime time =
+      job.history.success_age ? job.now - whole_seconds(*job.history.success_age) : kEpoch;
   for (const Event& event : events) {
     if (!event.is_success()) continue;
     time = std::max(time, own_time(event));
@@ -42,20 +45,20 @@ Time done_until(const Job& job, const Events& events) {
 }
 
 /// Like done_until(), for runs that may have succeeded: unconfirmed successes and unrecorded runs.
-Time possibly_done_until(const Job& job, const Schedule& schedule) {
+WallTime possibly_done_until(const Job& job, const Schedule& schedule) {
   const RunHistory& history = job.history;
-  Time time = 0;
+  WallTime time = kEpoch;
   if (history.unconfirmed_success_age)
-    time = job.now - history.unconfirmed_success_age->ms() / 1000;
+    time = job.now - whole_seconds(*history.unconfirmed_success_age);
   for (const Run& run : history.runs) {
     if (run.state == store::RunState::unrecorded && !schedule.unlisted_run)
-      time = std::max(time, run.started + kLookAheadSeconds);
+      time = std::max(time, run.started + kLookAhead);
   }
   return time;
 }
 
 /// An upper bound of the scheduled time of `run`.
-Time latest_own_time(const Run& run, const Events& events) {
+WallTime latest_own_time(const Run& run, const Events& events) {
   const auto event = std::ranges::find_if(
       events, [&run](const Event& each) { return each.run && each.run->id == run.id; });
   return event == events.end() ? run.started : own_time(*event);
@@ -67,7 +70,7 @@ bool follows_every_success(const Event& failure, const Job& job, const Events& e
   const RunHistory& history = job.history;
   const auto is_later = [&failure](const Run& success, bool is_listed) {
     if (is_listed && failure.is_listed) return success.start_age() <= failure.run->start_age();
-    return success.started + kLookAheadSeconds >= failure.time;
+    return success.started + kLookAhead >= failure.time;
   };
   for (const Run& run : history.runs) {
     if (run.is_success() && is_later(run, /*is_listed=*/true)) return false;
@@ -79,7 +82,7 @@ bool follows_every_success(const Event& failure, const Job& job, const Events& e
     if (is_completed || is_later(*event.run, event.is_listed)) return false;
   }
   // The history keeps only the end of a success that it no longer lists.
-  return failure.is_listed || job.last_success().value_or(0) <= failure.end() + kLookAheadSeconds;
+  return failure.is_listed || job.last_success().value_or(kEpoch) <= failure.end() + kLookAhead;
 }
 
 /// Whether `event` is a failed run with --schedule that no success has followed. Its time is due
@@ -90,30 +93,30 @@ bool is_uncleared_failure(const Event& event, const Job& job, const Events& even
 }
 
 /// Rules 3 and 4: the first scheduled time after `time` that is neither paused nor acknowledged.
-Bounds first_unexcused(const Job& job, ScheduledTimes& times, Time time) {
+Bounds first_unexcused(const Job& job, ScheduledTimes& times, WallTime time) {
   time = std::max({time, job.acknowledged.misses, job.pause_log.unknown_until});
-  Time next = times.first_after(time);
+  WallTime next = times.first_after(time).value_or(kEndOfTime);
   for (const store::PauseLog::Period& period : job.pause_log.periods) {
     if (next < period.begin || next > period.end) continue;
     time = period.end;
-    next = times.first_after(time);
+    next = times.first_after(time).value_or(kEndOfTime);
   }
-  return {next == kUnknownTime ? time : next, next};
+  return {next == kEndOfTime ? time : next, next};
 }
 
 /// The due time of a job whose successes count for the times until `done`. A run that may have
-/// succeeded is assumed to have done so at `assumed_success`, unless that is 0.
-Bounds due_after(const Job& job, const Events& events, ScheduledTimes& times, Time first_run,
-                 Time done, Time assumed_success = 0) {
+/// succeeded is assumed to have done so at `assumed_success`.
+Bounds due_after(const Job& job, const Events& events, ScheduledTimes& times, WallTime first_run,
+                 WallTime done, WallTime assumed_success = kEpoch) {
   done = std::max(done, assumed_success);
   // Rule 1. This skips the time of the first run; the loop restores it unless that has succeeded.
-  const Time before_schedule = first_run + kLookAheadSeconds;
+  const WallTime before_schedule = first_run + kLookAhead;
   Bounds due = first_unexcused(job, times, std::max(done, before_schedule));
   for (const Event& event : events) {
     if (!event.run || event.is_success() || event.end() <= job.acknowledged.failures) continue;
     // Skip a start that was cancelled before COMMAND ran, but not a failure that was forgotten.
     if (!event.counts && !event.is_listed && !event.details.took_ms) continue;
-    const Time started = scheduled_time(event, times);
+    const WallTime started = scheduled_time(event, times);
     if (started > done ||
         (event.time > assumed_success && is_uncleared_failure(event, job, events)))
       due = {std::min(due.earliest, started), std::min(due.latest, started)};
@@ -121,8 +124,8 @@ Bounds due_after(const Job& job, const Events& events, ScheduledTimes& times, Ti
   // Rule 2. Any run that started before the following time counts, because its success would cover
   // the due time. A later one does not, so that the alarm of a failing job stays on.
   const Run* const running = job.history.running();
-  if (running != nullptr && due.latest != kUnknownTime &&
-      latest_own_time(*running, events) < times.first_after(due.latest))
+  if (running != nullptr && due.latest != kEndOfTime &&
+      latest_own_time(*running, events) < times.first_after(due.latest).value_or(kEndOfTime))
     return first_unexcused(job, times, std::max({due.latest, done, before_schedule}));
   return due;
 }
@@ -130,17 +133,17 @@ Bounds due_after(const Job& job, const Events& events, ScheduledTimes& times, Ti
 }  // namespace
 
 void set_due_time(Schedule& schedule, const Job& job, const Events& events, ScheduledTimes& times,
-                  Time first_run) {
-  const Time done = done_until(job, events);
-  const Time possibly_done = possibly_done_until(job, schedule);
+                  WallTime first_run) {
+  const WallTime done = done_until(job, events);
+  const WallTime possibly_done = possibly_done_until(job, schedule);
   const Bounds due = due_after(job, events, times, first_run, done);
   schedule.due = due.earliest;
   schedule.latest_due = possibly_done > done
                             ? due_after(job, events, times, first_run, done, possibly_done).latest
                             : due.latest;
-  if (due.latest > job.now + kLookAheadSeconds) return;
-  const Time following = times.first_after(due.latest);
-  const auto is_for_due = [&](Time time) { return time >= due.latest && time < following; };
+  if (due.latest > job.now + kLookAhead) return;
+  const WallTime following = times.first_after(due.latest).value_or(kEndOfTime);
+  const auto is_for_due = [&](WallTime time) { return time >= due.latest && time < following; };
   const auto is_due_start = [&](const Event& e) { return e.counts && is_for_due(own_time(e)); };
   schedule.is_due_started = std::ranges::any_of(events, is_due_start) ||
                             std::ranges::any_of(job.history.runs, is_for_due, &Run::started);

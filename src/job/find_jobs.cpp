@@ -7,6 +7,7 @@
 #include <tuple>
 
 #include "base/text.h"
+#include "base/wall_time.h"
 #include "job/scan_keys.h"
 #include "os/clock.h"
 #include "store/keys.h"
@@ -20,7 +21,7 @@ namespace {
 constexpr std::size_t kMaxResultBytes = 256'000'000;
 constexpr std::size_t kEntryOverhead = 80;
 /// How far the clock of a run's host may be behind ours.
-constexpr std::int64_t kClockToleranceMs = 5000;
+constexpr Seconds kClockTolerance{5};
 /// How many jobs are read at once. Each such page costs a connection and a few round trips per
 /// server, and a parsed history takes about 6 KiB per server.
 constexpr std::size_t kHistoriesPerPage = 500;
@@ -115,11 +116,12 @@ class JobScan : public KeyScan {
   void on_counter(const LockKey& lock, std::string_view text) {
     const auto counter = parse_integer<std::int64_t>(text);
     if (!counter) return add(lock);
-    if (*counter < started_ms_ - store::kHistoryTtl.ms()) return;
+    const WallTimeMs last_run = from_unix_ms(*counter);
+    if (last_run < started_ - whole_ms(store::kHistoryTtl)) return;
     // Always reads a key that may be a slot, because its runs are in the history of its job.
     add(lock, {.needs_read = store::split_slot(lock).has_value(),
                .counter = static_cast<std::uint64_t>(*counter)});
-    if (*counter < started_ms_ - kClockToleranceMs) return;
+    if (last_run < started_ - kClockTolerance) return;
     // Looks for the history directly: the job ran during the scan, so SCAN may have missed it.
     add_if_exists(lock, store::history_key(lock, store::HistoryKey::standard));
     add_if_exists(lock, store::history_key(lock, store::HistoryKey::tagged));
@@ -152,7 +154,7 @@ class JobScan : public KeyScan {
 
   const config::Config& config_;
   const bool finds_all_;
-  const std::int64_t started_ms_ = os::wall_ms();
+  const WallTimeMs started_ = os::wall_now_ms();
   std::size_t bytes_ = 0;
 };
 

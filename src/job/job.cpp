@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "base/wall_time.h"
+
 namespace redlock::job {
 
 bool Lock::may_have_command() const {
@@ -67,14 +69,13 @@ const Run* Job::last_ended() const {
   return schedule && schedule->unlisted_run ? &*schedule->unlisted_run : history.last_ended();
 }
 
-std::optional<std::int64_t> Job::last_success() const {
+std::optional<WallTime> Job::last_success() const {
   if (!history.success_age) return schedule ? schedule->last_success : std::nullopt;
   // Prefers the end time of a listed run, because `now` minus the age would vary by a second.
   for (const Run& run : history.runs) {
-    if (run.is_success() && run.age == history.success_age)
-      return run.started + run.took.value_or(Duration()).ms() / 1000;
+    if (run.is_success() && run.age == history.success_age) return run.ended();
   }
-  return now - history.success_age->ms() / 1000;
+  return now - whole_seconds(*history.success_age);
 }
 
 void Job::mark_undecided_locks() {

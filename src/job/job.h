@@ -2,6 +2,7 @@
 // model and decides by it, so the actions cannot disagree.
 #pragma once
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -11,6 +12,7 @@
 
 #include "base/strong.h"
 #include "base/time.h"
+#include "base/wall_time.h"
 #include "core/occurrence.h"
 #include "job/problem.h"
 #include "schedule/expression.h"
@@ -68,11 +70,13 @@ struct Lock {
 /// A run that has acquired the lock. Its state is `unknown` if it has ended without a recorded
 /// result, and `unrecorded` if it did not write a history.
 struct Run : store::HistoryEntry {
-  /// The start, in seconds since the epoch, by its host's clock or, if that is clearly wrong, ours.
-  std::int64_t started = 0;
+  /// The start, by its host's clock or, if that is clearly wrong, ours.
+  WallTime started = {};
   /// The run's occurrence ID, not sanitized. Empty if it had none, or no record lists the run.
   std::string occurrence = {};
 
+  /// When the run has ended; `started` if no end is recorded.
+  WallTime ended() const { return started + whole_seconds(took.value_or(Duration())); }
   bool is_running() const { return state == store::RunState::running; }
   bool is_success() const { return state == store::RunState::success; }
   bool is_failure() const {
@@ -134,10 +138,10 @@ struct OccurrenceStatus {
 
 /// How far a host's clock may be ahead. A run that ends longer than this before its scheduled time
 /// does not count for it, and stored times that are further in the future are ignored.
-inline constexpr std::int64_t kMaxEarlySeconds = 15LL * 60;
+inline constexpr Seconds kMaxEarly = std::chrono::minutes(15);
 
-/// The schedule of a job's latest run with --schedule, and what follows from it. Times are in
-/// seconds since the epoch; due_time.h has the rules.
+/// The schedule of a job's latest run with --schedule, and what follows from it; due_time.h has
+/// the rules.
 struct Schedule {
   /// The schedule and its time zone, as in store::StartDetails; not sanitized.
   std::string expression;
@@ -149,21 +153,22 @@ struct Schedule {
   std::string problem = {};
 
   /// The scheduled time for which the job still has to succeed. If that is unknown, because of
-  /// `problem` or because a success cannot be confirmed, these are its bounds.
-  std::int64_t due = 0;
-  std::int64_t latest_due = 0;
+  /// `problem` or because a success cannot be confirmed, these are its bounds. `latest_due` is
+  /// kEndOfTime if there is no upper bound.
+  WallTime due = {};
+  WallTime latest_due = {};
   /// Whether a run has started for `due`.
   bool is_due_started = false;
   /// The next scheduled time outside of a pause; nullopt if it is unknown or there is none.
-  std::optional<std::int64_t> next = {};
+  std::optional<WallTime> next = {};
   /// Times until this one are not listed as missed, because they precede a change of the schedule.
-  std::int64_t valid_after = 0;
+  WallTime valid_after = {};
 
   /// The latest start in the occurrence record, if the history lacks it. A history expires after 90
   /// days, so only the record has the last run of a yearly job.
   std::optional<Run> unlisted_run = {};
   /// When the last success in the record has ended.
-  std::optional<std::int64_t> last_success = {};
+  std::optional<WallTime> last_success = {};
 };
 
 /// The names of the servers that have replied, by whether they store the pause of a job.
@@ -217,8 +222,8 @@ struct Job {
   std::optional<Schedule> schedule = {};
   /// No quorum of the occurrence records could be read, so `schedule` is unreliable.
   bool is_schedule_unknown = false;
-  /// The time of the merge, in seconds since the epoch.
-  std::int64_t now = 0;
+  /// The time of the merge.
+  WallTime now = {};
 
   /// One for each server whose locks, pause, history, record, counters or queue could not be read.
   Problems problems = {};
@@ -237,8 +242,8 @@ struct Job {
   /// nullptr if there is none.
   const Run* last_run() const;
   const Run* last_ended() const;
-  /// When the last success has ended, in seconds since the epoch.
-  std::optional<std::int64_t> last_success() const;
+  /// When the last success has ended.
+  std::optional<WallTime> last_success() const;
   /// If `is_available` is unknown, sets the state of every lock to `unknown`, because printing
   /// `free` or `split` would be misleading.
   void mark_undecided_locks();

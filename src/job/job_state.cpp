@@ -2,12 +2,14 @@
 
 #include <cstddef>
 
+#include "base/wall_time.h"
+
 namespace redlock::job {
 
 Answer is_overdue(const Job& job, Duration tolerance) {
   if (!job.history.is_complete || job.is_schedule_unknown) return Answer::unknown;
   if (!job.schedule) return Answer::no;
-  const std::int64_t deadline = job.now - tolerance.ms() / 1000;
+  const WallTime deadline = job.now - whole_seconds(tolerance);
   if (job.schedule->due >= deadline) return Answer::no;
   const bool is_certain = job.schedule->latest_due < deadline && !job.is_pause_unknown;
   return is_certain ? Answer::yes : Answer::unknown;

@@ -128,7 +128,7 @@ Job merge(const config::Config& config, std::string name, const JobCopies& copie
   Job job{.name = std::move(name),
           .key = copies.front().key,
           .is_slot = std::ranges::any_of(copies, &JobCopy::is_slot),
-          .now = now.seconds};
+          .now = now.wall};
   merge_problems(job, copies);
   merge_pause(job, copies);
   merge_locks(config, job, copies);

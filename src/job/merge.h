@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "base/wall_time.h"
 #include "config/config.h"
 #include "job/job.h"
 #include "store/occurrences.h"
@@ -59,8 +60,7 @@ using JobCopies = std::vector<JobCopy>;
 /// The time of a merge, by the clocks of this host.
 struct Now {
   TimePoint boot;
-  /// The wall clock, in seconds since the epoch.
-  std::int64_t seconds = 0;
+  WallTime wall;
 };
 
 /// Merges `copies` into one Job. `config` supplies --slots and the requested occurrence.

@@ -1,10 +1,11 @@
 // Decides which occurrence --status shows, and its state.
 #include <algorithm>
+#include <cstddef>
 #include <functional>
 #include <map>
 #include <tuple>
-#include <utility>
 
+#include "base/wall_time.h"
 #include "core/deadlines.h"
 #include "core/occurrence.h"
 #include "job/merge.h"
@@ -17,14 +18,14 @@ bool is_running(const core::Start& start, const Job& job) {
   return start.state == core::Start::State::running && job.lock().is_running(start.run);
 }
 
-using Recency = std::pair<bool, std::int64_t>;
+using Recency = std::tuple<bool, std::ptrdiff_t, WallTime>;
 
 /// A sort key that is larger for a later start. The history orders the runs that it lists; only
 /// older ones are compared by the clocks of their hosts.
 Recency recency_of(const core::Start& start, const Job& job) {
   const Run* const run = job.history.find(start.run);
-  if (run == nullptr) return {false, report::start_time(start)};
-  return {true, job.history.runs.data() - run};
+  if (run == nullptr) return {false, 0, report::start_time(start)};
+  return {true, job.history.runs.data() - run, kEpoch};
 }
 
 core::Starts counted_starts(const JobCopies& copies, const std::string& id) {

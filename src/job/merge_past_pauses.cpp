@@ -3,6 +3,7 @@
 #include <functional>
 #include <utility>
 
+#include "base/wall_time.h"
 #include "job/merge.h"
 
 namespace redlock::job {
@@ -19,7 +20,7 @@ std::optional<Mark> confirmed_mark(const Job& job, const JobCopies& copies,
   std::vector<Mark> marks;
   for (const JobCopy& copy : copies) {
     const std::optional<Mark>& mark = copy.record.marks.*member;
-    if (mark && order(*mark).first <= job.now + kMaxEarlySeconds) marks.push_back(*mark);
+    if (mark && order(*mark).first <= job.now + kMaxEarly) marks.push_back(*mark);
   }
   const std::size_t needed = min_confirming(job.server_count(), unread);
   if (marks.size() < needed) return std::nullopt;
@@ -29,12 +30,12 @@ std::optional<Mark> confirmed_mark(const Job& job, const JobCopies& copies,
 
 /// Shortens the last period of `log` if an older version has ended that pause without storing so.
 /// `refused` is the scheduled time of the last run that a pause has refused.
-void correct_last_period(store::PauseLog& log, const Job& job, std::int64_t refused) {
-  std::int64_t& end = log.periods.back().end;
-  if (!job.pause && end > job.now + kMaxEarlySeconds) end = std::max(log.time, refused);
+void correct_last_period(store::PauseLog& log, const Job& job, WallTime refused) {
+  WallTime& end = log.periods.back().end;
+  if (!job.pause && end > job.now + kMaxEarly) end = std::max(log.time, refused);
   end = std::min(end, job.now);
   for (const Run& run : job.history.runs) {
-    if (run.started > log.time + kMaxEarlySeconds) end = std::min(end, run.started);
+    if (run.started > log.time + kMaxEarly) end = std::min(end, run.started);
   }
 }
 
@@ -49,7 +50,7 @@ void merge_past_pauses(Job& job, const JobCopies& copies) {
 
   // Of two logs written in one second, the one that ends earlier is newer: it is from --resume.
   const auto log_order = [](const store::PauseLog& mark) {
-    return std::pair(mark.time, -mark.periods.back().end);
+    return std::pair(mark.time, -mark.periods.back().end.time_since_epoch());
   };
   store::PauseLog& log = job.pause_log;
   log = confirmed_mark(job, copies, &store::Marks::pauses, unread, log_order)
@@ -58,20 +59,20 @@ void merge_past_pauses(Job& job, const JobCopies& copies) {
   const auto refusal =
       confirmed_mark(job, copies, &store::Marks::paused, /*unread=*/0,
                      [](const auto& mark) { return std::pair(mark.details.due, mark.time); });
-  const std::int64_t refused = refusal ? refusal->details.due : 0;
+  const WallTime refused = refusal ? refusal->details.due : kEpoch;
   if (!log.periods.empty()) correct_last_period(log, job, refused);
 
   // A run was refused after the last period. That pause was set by an older version, or without
   // access to a record of the job, so it is unknown when it began.
-  if (refused > (log.periods.empty() ? 0 : log.periods.back().end + kMaxEarlySeconds)) {
-    log.unknown_until = refused - 1;
+  if (refused > (log.periods.empty() ? kEpoch : log.periods.back().end + kMaxEarly)) {
+    log.unknown_until = refused - Seconds(1);
     log.periods.push_back({refused, refused});
   }
   if (!job.pause) return;
-  const std::int64_t since = std::clamp<std::int64_t>(job.pause->origin.since, 0, job.now);
+  const WallTime since = std::clamp(job.pause->origin.since, kEpoch, job.now);
   if (log.periods.empty() || log.periods.back().end < since) log.periods.push_back({since, since});
   const Duration left = job.pause->remaining;
-  log.periods.back().end = job.now + (left.is_infinite() ? 0 : left.ms() / 1000);
+  log.periods.back().end = left.is_infinite() ? job.now : job.now + whole_seconds(left);
 }
 
 }  // namespace redlock::job

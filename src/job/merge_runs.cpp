@@ -6,10 +6,12 @@
 // servers, but only as good as the clocks of that host and of this one. No single source is
 // therefore trusted if there are others.
 #include <algorithm>
+#include <chrono>
 #include <functional>
 #include <iterator>
 #include <utility>
 
+#include "base/wall_time.h"
 #include "core/deadlines.h"
 #include "job/merge.h"
 #include "store/token.h"
@@ -21,11 +23,10 @@ using store::RunState;
 
 /// Two sources agree on a time if they differ by at most this. Tokens have whole seconds.
 constexpr Duration kAgreement = Duration::seconds(2);
-/// Run::started is the time in the run's token, unless that is more than this many seconds ahead of
-/// or behind the merged time. More is allowed behind, because servers may record a run late.
-constexpr std::int64_t kMaxAhead = 5;
-constexpr std::int64_t kMaxBehind = 60;
-constexpr std::int64_t kDay = 86'400;
+/// Run::started is the time in the run's token, unless that is more than this far ahead of or
+/// behind the merged time. More is allowed behind, because servers may record a run late.
+constexpr Seconds kMaxAhead{5};
+constexpr Seconds kMaxBehind{60};
 
 /// The copies of the servers whose history could be read.
 using Histories = std::vector<const JobCopy*>;
@@ -40,14 +41,14 @@ struct RunEntries {
   std::size_t in_full_histories = 0;
 };
 
-std::int64_t start_by_our_clock(const store::HistoryEntry& run, const Now& now) {
-  return now.seconds - run.start_age().ms() / 1000;
+WallTime start_by_our_clock(const store::HistoryEntry& run, const Now& now) {
+  return now.wall - whole_seconds(run.start_age());
 }
 
-/// The time elapsed since `since`, in seconds since the epoch; negative if that is in the future.
-Duration age_of(std::int64_t since, const Now& now) {
-  constexpr std::int64_t kLimit = 1LL << 32;
-  return Duration::seconds(std::clamp(now.seconds - since, -kLimit, kLimit));
+/// The time elapsed since `since`; negative if that is in the future.
+Duration age_of(WallTime since, const Now& now) {
+  constexpr Seconds kLimit{1LL << 32};
+  return to_duration(std::clamp(now.wall - since, -kLimit, kLimit));
 }
 
 void keep_latest(std::optional<Duration>& latest, Duration age) {
@@ -94,12 +95,12 @@ std::optional<Duration> agreed_start_age(const RunEntries& run, Duration by_host
 
 /// Appends `run` with its start time: that in its token if plausible, else derived from its age.
 void add_run(std::vector<Run>& runs, store::HistoryEntry run, const Now& now) {
-  const std::int64_t estimated = start_by_our_clock(run, now);
-  const std::int64_t ahead = run.origin.since - estimated;
+  const WallTime estimated = start_by_our_clock(run, now);
+  const Seconds ahead = run.origin.since - estimated;
   // The age of a finished run counts from its release, which an outage can delay by a whole lease.
-  const std::int64_t max_delay = run.took ? core::kMaxAutoTtl.ms() / 1000 : 0;
+  const Seconds max_delay = run.took ? whole_seconds(core::kMaxAutoTtl) : Seconds(0);
   const bool is_plausible = ahead <= kMaxAhead && ahead >= -(kMaxBehind + max_delay);
-  const std::int64_t started = is_plausible ? run.origin.since : estimated;
+  const WallTime started = is_plausible ? run.origin.since : estimated;
   runs.push_back({std::move(run), started});
 }
 
@@ -191,10 +192,10 @@ void add_run_of_counter(std::vector<Run>& runs, const Histories& copies, std::si
   if (recording < servers) {
     for (const Run& run : runs) {
       // Takes the later of both start times, because Run::started may come from a slow clock.
-      const std::int64_t started = std::max(run.started, start_by_our_clock(run, now));
-      recorded = std::max(recorded, static_cast<std::uint64_t>(started) * 1000);
+      const WallTime started = std::max(run.started, start_by_our_clock(run, now));
+      recorded = std::max(recorded, static_cast<std::uint64_t>(to_unix(started)) * 1000);
     }
-    recorded += kMaxAhead * 1000;
+    recorded += static_cast<std::uint64_t>(std::chrono::milliseconds(kMaxAhead).count());
   }
   std::size_t issuing = 0;
   std::uint64_t last = 0;
@@ -204,8 +205,8 @@ void add_run_of_counter(std::vector<Run>& runs, const Histories& copies, std::si
     if (issued > recorded) ++issuing;
     last = std::max(last, issued);
   }
-  const auto since = static_cast<std::int64_t>(last / 1000);
-  if (issuing < min_servers || since > now.seconds + kDay) return;
+  const WallTime since = from_unix(static_cast<std::int64_t>(last / 1000));
+  if (issuing < min_servers || since > now.wall + std::chrono::days(1)) return;
   if (age_of(since, now) > store::kHistoryTtl) return;
   add_latest_run(runs, {.origin = {.host = "", .since = since}, .state = RunState::unrecorded},
                  now);

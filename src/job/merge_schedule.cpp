@@ -5,6 +5,7 @@
 #include <set>
 #include <utility>
 
+#include "base/wall_time.h"
 #include "job/due_time.h"
 #include "job/merge.h"
 
@@ -17,8 +18,8 @@ constexpr std::size_t kComparedStarts = 10;
 constexpr std::size_t kManySchedules = 3;
 /// A record with this many starts may have lost older ones.
 constexpr std::ptrdiff_t kFullRecord = 60;
-/// An `unrecorded` run within this many seconds of a start in the record is taken to be that start.
-constexpr Time kSameRunSeconds = 5;
+/// An `unrecorded` run within this time of a start in the record is taken to be that start.
+constexpr Seconds kSameRun{5};
 
 Event event_of(const core::Start& start, const Job& job) {
   Event event{.details = store::details_of(start), .counts = start.counts()};
@@ -30,8 +31,8 @@ Event event_of(const core::Start& start, const Job& job) {
   } else {
     event.run = Run{store::entry_of(start)};
     // The limit keeps a corrupt time from overflowing.
-    const Time since = std::min(event.run->origin.since, kUnknownTime / 2);
-    event.run->started = since - event.details.clock_offset.value_or(0);
+    const WallTime since = std::min(event.run->origin.since, kEpoch + Seconds::max() / 2);
+    event.run->started = since - event.details.clock_offset.value_or(Seconds(0));
     // Treats an unfinished run as dead, because the history would list it if it held the lock.
     if (event.run->is_running()) event.run->state = store::RunState::unknown;
   }
@@ -41,12 +42,12 @@ Event event_of(const core::Start& start, const Job& job) {
 
 Events collect_events(const Job& job, const JobCopies& copies) {
   core::Starts starts;
-  std::multimap<Time, Event, std::greater<>> by_time;
+  std::multimap<WallTime, Event, std::greater<>> by_time;
   for (const JobCopy& copy : copies) {
     core::merge(starts, copy.starts);
     for (const auto& mark : {copy.record.marks.schedule, copy.record.marks.paused}) {
       if (!mark) continue;
-      for (const Time time : {mark->first_time, mark->time})
+      for (const WallTime time : {mark->first_time, mark->time})
         by_time.emplace(time, Event{time, mark->first_time, mark->details});
     }
   }
@@ -56,7 +57,7 @@ Events collect_events(const Job& job, const JobCopies& copies) {
   }
   Events events;
   for (auto& [time, event] : by_time) {
-    if (time <= job.now + kMaxEarlySeconds) events.push_back(std::move(event));
+    if (time <= job.now + kMaxEarly) events.push_back(std::move(event));
   }
   return events;
 }
@@ -84,9 +85,9 @@ std::optional<store::StartDetails> alternative_of(const Job& job, const Events& 
 
 /// When the first run since the last change of the schedule took place; for a job that has always
 /// had this schedule, any time before its last success. Sets `valid_after` if there was a change.
-Time find_first_run(Schedule& schedule, const Job& job, const JobCopies& copies,
-                    const Events& events, ScheduledTimes& times) {
-  Time first = job.now;
+WallTime find_first_run(Schedule& schedule, const Job& job, const JobCopies& copies,
+                        const Events& events, ScheduledTimes& times) {
+  WallTime first = job.now;
   const Event* following = nullptr;
   for (const Event& event : events) {
     if (!event.has_schedule()) continue;
@@ -109,8 +110,8 @@ Time find_first_run(Schedule& schedule, const Job& job, const JobCopies& copies,
   // so go back to just before the scheduled time of that.
   for (const JobCopy& copy : copies) {
     if (copy.history.runs.empty()) continue;
-    const Time oldest = times.occurrence_at(job.now - copy.history.age.ms() / 1000);
-    first = std::min(first, oldest - schedule::kLookAheadSeconds - 1);
+    const WallTime oldest = times.occurrence_at(job.now - whole_seconds(copy.history.age));
+    first = std::min(first, oldest - schedule::kLookAhead - Seconds(1));
   }
   return first;
 }
@@ -124,11 +125,11 @@ void add_runs_of_record(Schedule& schedule, const Job& job, const JobCopies& cop
   const auto last = std::ranges::find_if(events, &Event::counts);
   if (last == events.end() || last->is_listed) return;
   const auto is_later = [&last](const Run& run) {
-    return run.state != store::RunState::unrecorded || run.started > last->time + kSameRunSeconds;
+    return run.state != store::RunState::unrecorded || run.started > last->time + kSameRun;
   };
   if (std::ranges::any_of(job.history.runs, is_later)) return;
   schedule.unlisted_run = last->run;
-  schedule.unlisted_run->age = Duration::seconds(std::max<Time>(job.now - last->end(), 0));
+  schedule.unlisted_run->age = to_duration(std::max(job.now - last->end(), Seconds(0)));
   schedule.unlisted_run->occurrence = occurrence_of(last->run->id, copies);
 }
 
@@ -144,13 +145,11 @@ std::optional<Schedule> merge_schedule(const Job& job, const JobCopies& copies) 
                     .dst_rule = dst_rule_of(latest->details)};
   add_runs_of_record(schedule, job, copies, events);
   schedule.alternative = alternative_of(job, events, times);
-  const Time first_run = find_first_run(schedule, job, copies, events, times);
+  const WallTime first_run = find_first_run(schedule, job, copies, events, times);
   set_due_time(schedule, job, events, times, first_run);
   const Duration paused_for = job.pause ? job.pause->remaining : Duration();
-  if (!paused_for.is_infinite()) {
-    const Time next = times.first_after(job.now + paused_for.ms() / 1000);
-    if (next != kUnknownTime) schedule.next = next;
-  }
+  if (!paused_for.is_infinite())
+    schedule.next = times.first_after(job.now + whole_seconds(paused_for));
   schedule.problem = times.problem();
   return schedule;
 }

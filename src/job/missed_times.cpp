@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/wall_time.h"
 #include "schedule/occurrence.h"
 #include "schedule/timetable.h"
 
@@ -10,9 +11,9 @@ namespace {
 
 /// The latest scheduled time to which `run` can belong. A host whose clock is slightly ahead starts
 /// early.
-std::int64_t latest_scheduled_time(const Run& run) {
-  const bool is_plausible = run.origin.since <= run.started + kMaxEarlySeconds;
-  return std::max(run.started, is_plausible ? run.origin.since : 0) + schedule::kLookAheadSeconds;
+WallTime latest_scheduled_time(const Run& run) {
+  const bool is_plausible = run.origin.since <= run.started + kMaxEarly;
+  return std::max(run.started, is_plausible ? run.origin.since : kEpoch) + schedule::kLookAhead;
 }
 
 /// The timetable of `job`; nullopt if its schedule is uncertain or this host cannot compute it.
@@ -24,22 +25,22 @@ std::optional<schedule::Timetable> timetable_of(const Job& job) {
 }
 
 /// The scheduled times in (`after`, `until`], if there are any.
-std::optional<MissedTimes> times_between(const schedule::Timetable& times, std::int64_t after,
-                                         std::int64_t until, bool is_paused) {
+std::optional<MissedTimes> times_between(const schedule::Timetable& times, WallTime after,
+                                         WallTime until, bool is_paused) {
   if (after >= until) return std::nullopt;
   MissedTimes gap{.first = times.first_after(after),
                   .last = times.last_until(until),
                   .next = times.first_after(until),
                   .is_paused = is_paused};
-  for (std::int64_t time = gap.first; time <= gap.last && gap.count < kMaxMissedCount;
+  for (WallTime time = gap.first; time <= gap.last && gap.count < kMaxMissedCount;
        time = times.first_after(time))
     ++gap.count;
   return gap.count > 0 ? std::optional(gap) : std::nullopt;
 }
 
 /// The time after which scheduled times count as missed if no run follows `run`.
-std::int64_t gap_start(const Job& job, const Run& run) {
-  const std::int64_t done = run.is_success() ? job.now - run.age.ms() / 1000 : 0;
+WallTime gap_start(const Job& job, const Run& run) {
+  const WallTime done = run.is_success() ? job.now - whole_seconds(run.age) : kEpoch;
   return std::max(
       {job.schedule->valid_after, job.pause_log.unknown_until, latest_scheduled_time(run), done});
 }
@@ -53,12 +54,12 @@ std::vector<MissedTimes> missed_times(const Job& job, Duration tolerance) {
   const std::vector<store::PauseLog::Period> periods = relevant_pauses(job).periods;
   std::vector<Run> runs = job.history.runs;
   if (job.schedule->unlisted_run) runs = {*job.schedule->unlisted_run};
-  std::int64_t until = job.now;
+  WallTime until = job.now;
   for (const Run& run : runs) {
     // Adds the gap (`after`, `until`], limited to the times after `run`, and moves `until` back to
     // `after`. The calls must therefore go from the latest period to the earliest.
-    const auto add = [&](std::int64_t after, bool is_paused) {
-      const std::int64_t limit = is_paused ? job.now : job.now - tolerance.ms() / 1000 - 1;
+    const auto add = [&](WallTime after, bool is_paused) {
+      const WallTime limit = is_paused ? job.now : job.now - whole_seconds(tolerance) - Seconds(1);
       const auto gap = times_between(*times, std::max(after, gap_start(job, run)),
                                      std::min(until, limit), is_paused);
       if (gap) gaps.push_back(*gap);
@@ -66,10 +67,10 @@ std::vector<MissedTimes> missed_times(const Job& job, Duration tolerance) {
     };
     for (auto period = periods.rbegin(); period != periods.rend(); ++period) {
       add(period->end, /*is_paused=*/false);
-      add(period->begin - 1, /*is_paused=*/true);
+      add(period->begin - Seconds(1), /*is_paused=*/true);
     }
-    add(0, /*is_paused=*/false);
-    until = times->last_until(run.started + schedule::kLookAheadSeconds) - 1;
+    add(kEpoch, /*is_paused=*/false);
+    until = times->last_until(run.started + schedule::kLookAhead) - Seconds(1);
     // Stops at an unrecorded run, because others before it may be unrecorded too.
     if (run.state == store::RunState::unrecorded) break;
   }
@@ -80,9 +81,9 @@ std::optional<MissedTimes> skipped_by_last_pause(const Job& job) {
   const std::optional<schedule::Timetable> times = timetable_of(job);
   if (!times || job.pause_log.periods.empty()) return std::nullopt;
   const auto [begin, end] = job.pause_log.periods.back();
-  const std::int64_t after = job.last_run() == nullptr ? 0 : gap_start(job, *job.last_run());
-  const std::optional<MissedTimes> gap =
-      times_between(*times, std::max(after, begin - 1), std::min(end, job.now), /*is_paused=*/true);
+  const WallTime after = job.last_run() == nullptr ? kEpoch : gap_start(job, *job.last_run());
+  const std::optional<MissedTimes> gap = times_between(*times, std::max(after, begin - Seconds(1)),
+                                                       std::min(end, job.now), /*is_paused=*/true);
   return gap && gap->next > job.now ? gap : std::nullopt;
 }
 
@@ -90,7 +91,8 @@ store::PauseLog relevant_pauses(const Job& job) {
   store::PauseLog log = job.pause_log;
   const std::optional<schedule::Timetable> times = timetable_of(job);
   std::erase_if(log.periods, [&](const store::PauseLog::Period& period) {
-    return times && period.end < job.now && times->first_after(period.begin - 1) > period.end;
+    return times && period.end < job.now &&
+           times->first_after(period.begin - Seconds(1)) > period.end;
   });
   return log;
 }

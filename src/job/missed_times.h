@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/time.h"
+#include "base/wall_time.h"
 #include "job/job.h"
 
 namespace redlock::job {
@@ -13,13 +14,13 @@ namespace redlock::job {
 /// The limit of MissedTimes::count, which bounds the work for a frequent job that stopped long ago.
 inline constexpr std::int64_t kMaxMissedCount = 100'000;
 
-/// A series of consecutive scheduled times without a run, in seconds since the epoch.
+/// A series of consecutive scheduled times without a run.
 struct MissedTimes {
-  std::int64_t first = 0;
-  std::int64_t last = 0;
+  WallTime first = {};
+  WallTime last = {};
   std::int64_t count = 0;
   /// The scheduled time after `last`.
-  std::int64_t next = 0;
+  WallTime next = {};
   /// Whether these times were skipped because of a pause.
   bool is_paused = false;
 };

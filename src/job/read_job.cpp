@@ -359,7 +359,7 @@ std::vector<client::ServerResult> read_copies(const config::Config& config,
 }
 
 Now current_time() {
-  return {.boot = os::boot_now(), .seconds = os::wall_ms() / 1000};
+  return {.boot = os::boot_now(), .wall = os::wall_now()};
 }
 
 }  // namespace redlock::job

@@ -1,9 +1,10 @@
 // The runs that have stored a schedule, and the scheduled times that follow from them.
 #pragma once
 
-#include <limits>
 #include <map>
+#include <optional>
 
+#include "base/wall_time.h"
 #include "job/job.h"
 #include "schedule/occurrence.h"
 #include "schedule/syntax.h"
@@ -11,16 +12,12 @@
 
 namespace redlock::job {
 
-/// A point in time, in seconds since the epoch.
-using Time = std::int64_t;
-inline constexpr Time kUnknownTime = std::numeric_limits<Time>::max();
-
 /// A start, or the mark of a run with --schedule that did not get the lock.
 struct Event {
   /// When the run started: by the history, or else by its host's clock minus any known offset.
-  Time time = 0;
+  WallTime time = {};
   /// When the first run with this schedule wrote the mark; for a start, the same as `time`.
-  Time first_time = 0;
+  WallTime first_time = {};
   store::StartDetails details = {};
   /// The run of a start, with the history's state and duration if `is_listed`; nullopt for a mark.
   std::optional<Run> run = {};
@@ -30,7 +27,9 @@ struct Event {
 
   bool has_schedule() const { return !details.schedule.empty(); }
   bool is_success() const { return run && run->is_success(); }
-  Time end() const { return time + (run && run->took ? run->took->ms() / 1000 : 0); }
+  WallTime end() const {
+    return time + (run && run->took ? whole_seconds(*run->took) : Seconds(0));
+  }
 };
 /// The starts and marks of a job, the latest first.
 using Events = std::vector<Event>;
@@ -50,25 +49,26 @@ class ScheduledTimes {
         timetable_(
             schedule::Timetable::parse(current.schedule, current.zone, dst_rule_of(current))) {}
 
-  /// The first scheduled time after `time`; kUnknownTime if it is neither computable nor stored.
-  Time first_after(Time time) {
+  /// The first scheduled time after `time`; nullopt if it is neither computable nor stored.
+  std::optional<WallTime> first_after(WallTime time) {
     if (timetable_) return timetable_.value().first_after(time);
     for (const Event& event : events_) {
       const store::StartDetails& stored = event.details;
-      if (time < stored.due - 1 || time >= stored.next_due || !is_identical(stored)) continue;
+      if (time < stored.due - Seconds(1) || time >= stored.next_due || !is_identical(stored))
+        continue;
       return time < stored.due ? stored.due : stored.next_due;
     }
     problem_ = timetable_.error().message;
-    return kUnknownTime;
+    return std::nullopt;
   }
 
   /// The scheduled time to which a start at `time` belongs; `time` itself if that is unknown.
-  Time occurrence_at(Time time) const {
-    return timetable_ ? timetable_.value().last_until(time + schedule::kLookAheadSeconds) : time;
+  WallTime occurrence_at(WallTime time) const {
+    return timetable_ ? timetable_.value().last_until(time + schedule::kLookAhead) : time;
   }
 
   /// Whether `id` is known to be the occurrence ID of the scheduled time `due`.
-  bool has_id(Time due, const std::string& id) const {
+  bool has_id(WallTime due, const std::string& id) const {
     return timetable_ && timetable_.value().id_at(due) == id;
   }
 
@@ -81,7 +81,7 @@ class ScheduledTimes {
            timetable_.value().first_after(other.due) == other.next_due;
   }
 
-  /// Why first_after() has returned kUnknownTime; empty if it never has.
+  /// Why first_after() has returned nullopt; empty if it never has.
   const std::string& problem() const { return problem_; }
 
  private:

@@ -7,6 +7,7 @@
 #include <ctime>
 
 #include "base/assert.h"
+#include "base/wall_time.h"
 
 namespace redlock::os {
 namespace {
@@ -23,8 +24,12 @@ TimePoint boot_now() {
   return TimePoint::from_ns(read_ns(CLOCK_BOOTTIME));
 }
 
-std::int64_t wall_ms() {
-  return read_ns(CLOCK_REALTIME) / 1'000'000;
+WallTimeMs wall_now_ms() {
+  return from_unix_ms(read_ns(CLOCK_REALTIME) / 1'000'000);
+}
+
+WallTime wall_now() {
+  return whole_seconds(wall_now_ms());
 }
 
 UniqueFd make_timer() {

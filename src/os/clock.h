@@ -7,14 +7,20 @@
 
 #include "base/time.h"
 #include "base/unique_fd.h"
+#include "base/wall_time.h"
 
 namespace redlock::os {
 
 /// The current time on CLOCK_BOOTTIME. Async-signal-safe.
 TimePoint boot_now();
 
-/// Unix time in milliseconds. Not monotonic.
-std::int64_t wall_ms();
+/// The current time on the wall clock, which is not monotonic.
+WallTimeMs wall_now_ms();
+WallTime wall_now();
+// TEMPORARY
+inline std::int64_t wall_ms() {
+  return to_unix_ms(wall_now_ms());
+}
 
 /// Creates a disarmed, non-blocking, close-on-exec timerfd. On failure, returns an invalid
 /// descriptor and sets errno.

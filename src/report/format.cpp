@@ -3,6 +3,7 @@
 #include <ctime>
 
 #include "base/assert.h"
+#include "base/wall_time.h"
 
 namespace redlock::report {
 
@@ -51,8 +52,8 @@ const char* name_of(core::ReplyCode reply_code) {
   RR_UNREACHABLE();
 }
 
-std::string local_time(std::int64_t since) {
-  const std::time_t seconds = since;
+std::string local_time(WallTime time) {
+  const std::time_t seconds = to_unix(time);
   std::tm parts{};
   char text[32];
   if (::localtime_r(&seconds, &parts) == nullptr ||
@@ -62,8 +63,8 @@ std::string local_time(std::int64_t since) {
   return text;
 }
 
-std::string utc_time(std::int64_t since) {
-  const std::time_t seconds = since;
+std::string utc_time(WallTime time) {
+  const std::time_t seconds = to_unix(time);
   std::tm parts{};
   char text[32];
   if (::gmtime_r(&seconds, &parts) == nullptr ||

@@ -1,10 +1,10 @@
 // Formats values for messages and reports.
 #pragma once
 
-#include <cstdint>
 #include <string>
 #include <vector>
 
+#include "base/wall_time.h"
 #include "core/requests.h"
 
 namespace redlock::report {
@@ -17,9 +17,9 @@ std::string comma_separated(const std::vector<std::string>& parts);
 /// Removes a trailing period, so that a server's error text can be embedded in a message.
 std::string strip_trailing_period(std::string text);
 
-/// Formats seconds since the epoch in the local time zone.
-std::string local_time(std::int64_t since);
-/// Formats seconds since the epoch as `2026-12-17T02:30:01Z`.
-std::string utc_time(std::int64_t since);
+/// Formats `time` in the local time zone.
+std::string local_time(WallTime time);
+/// Formats `time` as `2026-12-17T02:30:01Z`.
+std::string utc_time(WallTime time);
 
 }  // namespace redlock::report

@@ -9,6 +9,7 @@
 #include "base/duration.h"
 #include "base/json.h"
 #include "base/printable.h"
+#include "base/wall_time.h"
 #include "os/clock.h"
 #include "report/format.h"
 
@@ -24,9 +25,8 @@ std::string user_and_host(const store::Holder& holder) {
   return holder.user.empty() ? holder.host : holder.user + " on " + holder.host;
 }
 
-/// When `pause` ends, in seconds since the epoch.
-std::int64_t end_time(const store::Pause& pause) {
-  return (os::wall_ms() + pause.remaining.ms()) / 1000;
+WallTime end_time(const store::Pause& pause) {
+  return whole_seconds(os::wall_now_ms() + whole_ms(pause.remaining));
 }
 
 }  // namespace
@@ -67,8 +67,8 @@ std::string holder_text(const std::string& token, const std::optional<store::Hol
                          holder->user.empty() ? "" : " (user " + holder->user + ")",
                          local_time(holder->since), format_duration(left), note);
     }
-    const std::int64_t since = std::clamp<std::int64_t>(holder->since, 0, 1LL << 40);
-    const Duration age = Duration::seconds(std::max<std::int64_t>(os::wall_ms() / 1000 - since, 0));
+    const WallTime since = std::clamp(holder->since, kEpoch, from_unix(1LL << 40));
+    const Duration age = to_duration(std::max(os::wall_now() - since, Seconds(0)));
     text = fmt::format("held by {} (pid {}) for {}", user_and_host(*holder), holder->pid,
                        age > Duration() ? format_duration(age) : "less than 1s");
   }

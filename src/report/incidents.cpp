@@ -5,11 +5,12 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <cstdlib>
+#include <chrono>
 #include <utility>
 
 #include "base/duration.h"
 #include "base/printable.h"
+#include "base/wall_time.h"
 #include "core/incident.h"
 #include "os/clock.h"
 #include "os/identity.h"
@@ -31,22 +32,18 @@ using Kind = store::Notice::Kind;
 /// once in a quiet period. It has no colon, so that add_notice.lua reports each ID only once.
 constexpr const char* kSkipCause = "skipped";
 
-constexpr std::int64_t kHour = 3600;
-constexpr std::int64_t kRecentAge = 24 * kHour;
+constexpr Seconds kHour = std::chrono::hours(1);
+constexpr Seconds kRecentAge = std::chrono::days(1);
 /// How long a repeated start is remembered after its occurrence. This covers a monthly pattern.
-constexpr std::int64_t kRepeatMemory = kHour * 24 * 35;
-
-std::int64_t wall_seconds() {
-  return os::wall_ms() / 1000;
-}
+constexpr Seconds kRepeatMemory = std::chrono::days(35);
 
 std::string hash_of(std::string_view text) {
   return fmt::format("{:016x}", store::stable_hash(text));
 }
 
-std::string offset_text(std::int64_t offset) {
-  return format_duration(Duration::seconds(std::abs(offset))) +
-         (offset > 0 ? " ahead of" : " behind");
+std::string offset_text(Seconds offset) {
+  return format_duration(to_duration(std::chrono::abs(offset))) +
+         (offset > Seconds(0) ? " ahead of" : " behind");
 }
 
 bool is_skipped(const core::Verdict& verdict) {
@@ -55,43 +52,45 @@ bool is_skipped(const core::Verdict& verdict) {
 }
 
 /// Whether runs may still request `id`. A scheduled time is in use until the next one is due, and a
-/// --once-for ID for kRecentAge seconds after its start.
+/// --once-for ID for kRecentAge after its start.
 bool is_in_use(const std::string& id, const core::Start& start) {
-  const std::int64_t next_due = store::details_of(start).next_due;
-  if (next_due != 0) return wall_seconds() < next_due;
+  const WallTime next_due = store::details_of(start).next_due;
+  if (next_due != kEpoch) return os::wall_now() < next_due;
   const bool is_scheduled_time =
       ::fnmatch("2[0-9]*-[01]?-[0-3]?T[0-2]?:[0-5]*", id.c_str(), 0) == 0;
-  return !is_scheduled_time && start_time(start) > wall_seconds() - kRecentAge;
+  return !is_scheduled_time && start_time(start) > os::wall_now() - kRecentAge;
 }
 
 }  // namespace
 
-void ClockCheck::on_request(const core::Send& send, std::int64_t now) {
+void ClockCheck::on_request(const core::Send& send, WallTime now) {
   if (send.request.reads_starts) sent_[send.server.get()] = now;
 }
 
-void ClockCheck::on_reply(const core::ServerReply& reply, std::int64_t now) {
+void ClockCheck::on_reply(const core::ServerReply& reply, WallTime now) {
   const core::Outcome& outcome = reply.outcome;
   if (!outcome.starts) return;
   // The request was executed between `sent` and `now`. Assumes the time that gives the smallest
   // offset, so that a delayed reply is not mistaken for a wrong clock.
-  const std::int64_t sent = std::min(sent_[reply.server.get()], now);
-  if (const std::optional<std::int64_t> time = outcome.server_time)
-    offsets_[reply.server.get()] = std::clamp(*time, sent, now) - *time;
+  const WallTime sent = std::min(sent_[reply.server.get()], now);
+  if (outcome.server_time) {
+    const WallTime time = from_unix(*outcome.server_time);  // TEMPORARY
+    offsets_[reply.server.get()] = std::clamp(time, sent, now) - time;
+  }
 
   const std::optional<core::PastRun>& run = outcome.previous_run;
   const std::optional<store::Holder> origin = run ? store::parse_origin(run->origin) : std::nullopt;
   if (!origin || run->unfinished) return;
-  const std::int64_t started = std::min<std::int64_t>(origin->since, 1LL << 40);
-  const std::int64_t peer_now = started + run->age.ms() / 1000;
-  const std::int64_t offset = peer_now - std::clamp(peer_now, sent, now);
-  if (!peer_ || std::abs(offset) < std::abs(peer_->offset)) peer_ = {*run, offset};
+  const WallTime started = std::min(origin->since, from_unix(1LL << 40));
+  const WallTime peer_now = started + whole_seconds(run->age);
+  const Seconds offset = peer_now - std::clamp(peer_now, sent, now);
+  if (!peer_ || std::chrono::abs(offset) < std::chrono::abs(peer_->offset)) peer_ = {*run, offset};
 }
 
-std::optional<std::int64_t> ClockCheck::server_offset() const {
-  std::optional<std::int64_t> closest;
+std::optional<Seconds> ClockCheck::server_offset() const {
+  std::optional<Seconds> closest;
   for (const auto& [server, offset] : offsets_) {
-    if (!closest || std::abs(offset) < std::abs(*closest)) closest = offset;
+    if (!closest || std::chrono::abs(offset) < std::chrono::abs(*closest)) closest = offset;
   }
   return closest;
 }
@@ -108,21 +107,21 @@ bool drops_occurrence(const config::LockConfig& lock, const core::Lease& lease,
   // With --once-per, a holder that has started since the scheduled time counts as this occurrence:
   // during a move to --schedule, some hosts still run the job without recording it.
   const std::optional<store::Holder> holder = store::parse_holder(lease.last_held()->holder.token);
-  const std::int64_t due = lock.occurrence.details.due;
-  return lock.once_per == Duration() || due == 0 || !holder ||
-         holder->since < due - schedule::kLookAheadSeconds;
+  const WallTime due = lock.occurrence.details.due;
+  return lock.once_per == Duration() || due == kEpoch || !holder ||
+         holder->since < due - schedule::kLookAhead;
 }
 
 void IncidentFinder::on_input(const core::RunInput& input) {
   const auto* const reply = std::get_if<core::ServerReply>(&input);
   if (reply == nullptr) return;
-  if (!occurrence_.details.schedule.empty()) clocks_.on_reply(*reply, wall_seconds());
+  if (!occurrence_.details.schedule.empty()) clocks_.on_reply(*reply, os::wall_now());
   if (!reply->outcome.evicted.empty()) evicted_ = reply->outcome.evicted;
 }
 
 void IncidentFinder::on_effect(const core::RunEffect& effect) {
   if (const auto* send = std::get_if<core::Send>(&effect)) {
-    clocks_.on_request(*send, wall_seconds());
+    clocks_.on_request(*send, os::wall_now());
     if (send->request.reads_starts && !send->request.reads_only) began_in_time_ = true;
   }
   if (std::holds_alternative<core::Granted>(effect)) granted_ = true;
@@ -149,7 +148,7 @@ Incidents IncidentFinder::find(const core::Verdict& verdict, TimePoint now) cons
   for (std::optional<Incident>& incident : incidents) {
     if (!incident) continue;
     incident->notice.host = os::host_name();
-    incident->notice.time = wall_seconds();
+    incident->notice.time = os::wall_now();
     found.all.push_back(std::move(*incident));
   }
   // Let the servers vote on who reports only after a routine result (one that -q hides). Any other
@@ -221,7 +220,7 @@ std::optional<Incident> IncidentFinder::late(const core::Verdict& verdict) const
       fmt::format("{} did not start within {} (--max-delay) of the scheduled time, which was {} "
                   "ago; to run it now, omit --max-delay",
                   starts == 0 ? "it" : fmt::format("attempt {}", starts + 1), limit,
-                  format_duration(Duration::seconds(wall_seconds() - occurrence_.details.due))));
+                  format_duration(to_duration(os::wall_now() - occurrence_.details.due))));
 }
 
 bool IncidentFinder::is_preempted(const core::Verdict& verdict) const {
@@ -263,8 +262,8 @@ std::optional<Incident> IncidentFinder::unfinished(const core::Verdict& verdict)
 std::optional<Incident> IncidentFinder::wrong_clock(const core::Verdict& verdict) const {
   constexpr const char* kAdvice =
       "scheduled jobs may run at the wrong time or be skipped; synchronize the clocks";
-  const std::optional<std::int64_t> offset = clocks_.server_offset();
-  if (offset && std::abs(*offset) > kMaxClockOffset) {
+  const std::optional<Seconds> offset = clocks_.server_offset();
+  if (offset && std::chrono::abs(*offset) > kMaxClockOffset) {
     // Put the offset in hours into the cause, so that a wrong server is reported by only one host.
     return Incident{{.cause = fmt::format("clock:{}", (*offset + kHour / 3) / kHour)},
                     fmt::format("the clock of this host is {} that of the server: {}",
@@ -273,8 +272,8 @@ std::optional<Incident> IncidentFinder::wrong_clock(const core::Verdict& verdict
   if (std::optional<Incident> early = early_success(verdict)) return early;
   const std::optional<ClockCheck::Peer>& peer = clocks_.peer();
   // Tolerates one more TTL, because a retried release makes a run appear up to that much later.
-  const std::int64_t tolerance = kMaxClockOffset + config_.lock.timing.ttl.ms() / 1000;
-  if (offset || !peer || std::abs(peer->offset) <= tolerance) return std::nullopt;
+  const Seconds tolerance = kMaxClockOffset + whole_seconds(config_.lock.timing.ttl);
+  if (offset || !peer || std::chrono::abs(peer->offset) <= tolerance) return std::nullopt;
   return Incident{{.cause = "clock"},
                   fmt::format("the clock of the previous run, {}, was {} that of this host: {}",
                               origin_text(peer->run.origin), offset_text(peer->offset), kAdvice)};
@@ -283,17 +282,17 @@ std::optional<Incident> IncidentFinder::wrong_clock(const core::Verdict& verdict
 std::optional<Incident> IncidentFinder::early_success(const core::Verdict& verdict) const {
   if (verdict.ending != core::Ending::already_done || !lease_.result()) return std::nullopt;
   const core::Start& success = *lease_.result();
-  const std::optional<std::int64_t> theirs = store::details_of(success).clock_offset;
-  const std::optional<std::int64_t> ours = clocks_.server_offset();
+  const std::optional<Seconds> theirs = store::details_of(success).clock_offset;
+  const std::optional<Seconds> ours = clocks_.server_offset();
   const std::optional<ClockCheck::Peer>& peer = clocks_.peer();
-  std::int64_t ahead = 0;
+  Seconds ahead{0};
   if (theirs && ours) {
     ahead = *theirs - *ours;
   } else if (peer && success.run.starts_with(peer->run.id)) {
     ahead = peer->offset;
   }
   // Report only if the clock was ahead and the start early: another time zone also starts early.
-  const std::int64_t started = start_time(success) - ahead;
+  const WallTime started = start_time(success) - ahead;
   if (ahead <= kMaxClockOffset || started >= occurrence_.details.due - kMaxClockOffset)
     return std::nullopt;
   return dropped(

@@ -2,13 +2,14 @@
 // occurrence. Other runs observe them too, so they are logged through run/report_once.h.
 #pragma once
 
-#include <cstdint>
+#include <chrono>
 #include <map>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "base/time.h"
+#include "base/wall_time.h"
 #include "config/config.h"
 #include "core/run.h"
 #include "store/incident_notices.h"
@@ -16,26 +17,25 @@
 
 namespace redlock::report {
 
-/// A smaller difference between two clocks is not reported. In seconds.
-inline constexpr std::int64_t kMaxClockOffset = 60;
+/// A smaller difference between two clocks is not reported.
+inline constexpr Seconds kMaxClockOffset{60};
 
 /// Detects a wrong clock from the replies to a scheduled run. The ID of an occurrence comes from
 /// the host's clock, so such a host runs the job at the wrong time and makes the others skip it.
-/// All times and offsets are in seconds.
 class ClockCheck {
  public:
   /// Notes when an acquire was sent. `now`, here and in on_reply(), is this host's wall clock.
-  void on_request(const core::Send& send, std::int64_t now);
-  void on_reply(const core::ServerReply& reply, std::int64_t now);
+  void on_request(const core::Send& send, WallTime now);
+  void on_reply(const core::ServerReply& reply, WallTime now);
 
   /// How far this host's clock is ahead of the server clock that differs least from it; nullopt if
   /// no server has reported its time.
-  std::optional<std::int64_t> server_offset() const;
+  std::optional<Seconds> server_offset() const;
 
   struct Peer {
     core::PastRun run;
     /// How far the clock of `run`'s host was ahead of ours, judging by its history entry's age.
-    std::int64_t offset = 0;
+    Seconds offset = {};
   };
   /// The previous run and its clock offset, if a server has reported one with a result. This needs
   /// no permission for TIME, but does not show which of the two hosts is wrong.
@@ -43,13 +43,13 @@ class ClockCheck {
 
  private:
   /// By server: when its last request was sent, and how far this host's clock is ahead of it.
-  std::map<std::size_t, std::int64_t> sent_;
-  std::map<std::size_t, std::int64_t> offsets_;
+  std::map<std::size_t, WallTime> sent_;
+  std::map<std::size_t, Seconds> offsets_;
   std::optional<Peer> peer_;
 };
 
 /// How long a cause is not reported again; under a day, so that a nightly job reports every night.
-inline constexpr Duration kQuietPeriod = Duration::seconds(12LL * 3600);
+inline constexpr Seconds kQuietPeriod = std::chrono::hours(12);
 
 struct Incident {
   store::Notice notice;

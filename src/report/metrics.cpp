@@ -10,6 +10,7 @@
 
 #include "base/printable.h"
 #include "base/text.h"
+#include "base/wall_time.h"
 #include "report/occurrence_text.h"
 #include "report/result_file.h"
 
@@ -125,7 +126,8 @@ std::string metrics_text(const config::LockConfig& lock, const RunRecord& record
   std::uint64_t count = 0;
   std::from_chars(runs.data(), runs.data() + runs.size(), count);
   runs = std::to_string(count + 1);
-  const std::string ended = fmt::format("{:.3f}", static_cast<double>(record.ended_ms) / 1e3);
+  const std::string ended =
+      fmt::format("{:.3f}", static_cast<double>(to_unix_ms(record.ended)) / 1e3);
   set("redlock_run_last_end_timestamp_seconds", ended);
   set("redlock_run_last_wait_seconds", seconds(record.waited));
   if (lock.occurrence.exists()) {

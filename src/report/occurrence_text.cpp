@@ -6,6 +6,7 @@
 
 #include "base/json.h"
 #include "base/printable.h"
+#include "base/wall_time.h"
 #include "os/signals.h"
 #include "report/format.h"
 #include "store/start_details.h"
@@ -62,7 +63,7 @@ std::string ending_text(const core::Start& start) {
   return "ended with the outcome " + start.result;
 }
 
-std::int64_t start_time(const core::Start& start) {
+WallTime start_time(const core::Start& start) {
   return store::parse_holder(start.token).value_or(store::Holder()).since;
 }
 

@@ -1,11 +1,11 @@
 // Describes an occurrence and its starts, as printable text and as JSON.
 #pragma once
 
-#include <cstdint>
 #include <string>
 #include <string_view>
 
 #include "base/strong.h"
+#include "base/wall_time.h"
 #include "core/occurrence.h"
 
 namespace redlock::report {
@@ -22,8 +22,8 @@ std::string origin_text(const core::Start& start);
 std::string origin_text(std::string_view origin);
 /// How a run ended, given that it no longer holds the lock: "exited with status 3".
 std::string ending_text(const core::Start& start);
-/// When `start` began, in seconds since the epoch by the clock of its host; 0 if unknown.
-std::int64_t start_time(const core::Start& start);
+/// When `start` began, by the clock of its host; kEpoch, which sorts first, if that is unknown.
+WallTime start_time(const core::Start& start);
 
 /// The arguments that let the occurrence `id` run again, quoted for a shell: "--forget NAME
 /// --once-for ID". A value that cannot be printed as such an argument is left as its placeholder.

@@ -9,7 +9,7 @@ namespace redlock::report {
 
 void write_report_files(const config::Config& config, const RunResult& result, Log& log) {
   RunRecord record = result.record.value_or(RunRecord());
-  if (!result.record) record.began_ms = record.ended_ms = os::wall_ms();
+  if (!result.record) record.began = record.ended = os::wall_now_ms();
   for (const Incident& incident : result.incidents.all) {
     const store::Notice::Kind kind = incident.notice.kind;
     if (kind != store::Notice::Kind::other) record.skip_reason = store::name_of(kind);

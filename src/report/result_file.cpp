@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/json.h"
+#include "base/wall_time.h"
 #include "os/clock.h"
 #include "report/format.h"
 #include "report/occurrence_text.h"
@@ -57,7 +58,7 @@ std::string server_json(const RunRecord::Server& server) {
 void Recorder::on_input(const core::RunInput& input, TimePoint now) {
   if (std::holds_alternative<core::Begin>(input)) {
     began_ = now;
-    record_.began_ms = os::wall_ms();
+    record_.began = os::wall_now_ms();
   } else if (std::holds_alternative<core::Started>(input)) {
     started_ = now;
     record_.recorded = false;
@@ -101,7 +102,7 @@ void Recorder::record_renewal(TimePoint valid_until, TimePoint now) {
 
 RunRecord Recorder::record(TimePoint now) const {
   RunRecord record = record_;
-  record.ended_ms = os::wall_ms();
+  record.ended = os::wall_now_ms();
   record.waited = granted_.value_or(now) - began_;
   if (granted_) record.held = now - *granted_;
   if (!granted_) record.unfinished_run = run_.lease().unfinished_run();
@@ -122,8 +123,8 @@ std::string result_text(const config::LockConfig& lock, const RunRecord& record,
       .text("key", lock.key.get())
       .text("outcome", core::result_name(verdict))
       .number("exit_status", end.code)
-      .text("began", utc_time(record.began_ms / 1000))
-      .text("ended", utc_time(record.ended_ms / 1000))
+      .text("began", utc_time(whole_seconds(record.began)))
+      .text("ended", utc_time(whole_seconds(record.ended)))
       .number("waited_ms", record.waited.ms())
       .number("held_ms", record.held.ms())
       .json("command", record.command ? command_json(*record.command, record.ran) : "null")

@@ -9,6 +9,7 @@
 
 #include "base/strong.h"
 #include "base/time.h"
+#include "base/wall_time.h"
 #include "config/config.h"
 #include "config/exit_code.h"
 #include "core/run.h"
@@ -17,9 +18,9 @@
 namespace redlock::report {
 
 struct RunRecord {
-  /// When the run began and ended, in milliseconds since the epoch.
-  std::int64_t began_ms = 0;
-  std::int64_t ended_ms = 0;
+  /// When the run began and ended.
+  WallTimeMs began = {};
+  WallTimeMs ended = {};
   /// The time until the lock was acquired or the run gave up.
   Duration waited;
   /// The time from acquiring the lock to the end of the run; zero without a lock.

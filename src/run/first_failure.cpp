@@ -4,6 +4,7 @@
 
 #include <cstddef>
 
+#include "base/wall_time.h"
 #include "os/clock.h"
 #include "os/entropy.h"
 #include "os/identity.h"
@@ -39,12 +40,12 @@ class FailureUpdate : public client::Pipeline {
 void record_first_failure(const config::Config& config, const job::Job& job, int error,
                           client::BatchClient& client) {
   const config::OccurrenceConfig& occurrence = config.lock.occurrence;
-  const std::int64_t now = os::wall_ms() / 1000;
+  const WallTime now = os::wall_now();
   const bool is_scheduled = !occurrence.details.schedule.empty();
   const bool is_monitored = is_scheduled ? job.schedule.has_value() : job.last_run() != nullptr;
   // Store nothing if the servers know the job, the run is late, or the lock is not known to be free
   // and unpaused. In the last two cases the run would have been skipped anyway.
-  const bool is_late = Duration::seconds(now - occurrence.details.due) > occurrence.max_delay;
+  const bool is_late = to_duration(now - occurrence.details.due) > occurrence.max_delay;
   if (is_monitored || is_late || job.is_available != job::Answer::yes) return;
 
   store::LeaseParameters lease;

@@ -64,8 +64,7 @@ void report_once(const config::Config& config, const ProcessContext& context,
   if (incidents.all.empty()) return;
   std::vector<store::NoticeRequest> requests;
   for (const report::Incident& incident : incidents.all) {
-    const store::Reporter self{incident.notice.time + report::kQuietPeriod.ms() / 1000,
-                               incidents.run};
+    const store::Reporter self{incident.notice.time + report::kQuietPeriod, incidents.run};
     requests.push_back({.key = config.lock.key,
                         .notice = incident.notice,
                         .candidate = incident.message.empty() ? store::Reporter() : self,

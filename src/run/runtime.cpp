@@ -11,6 +11,7 @@
 #include <variant>
 
 #include "base/assert.h"
+#include "base/wall_time.h"
 #include "guard/environment.h"
 #include "os/clock.h"
 #include "os/descriptors.h"
@@ -53,13 +54,13 @@ constexpr double kLowCpuQuota = 0.2;
 constexpr int kKillWorkMs = 400;
 
 Duration wall_clock_offset() {
-  return Duration::milliseconds(os::wall_ms()) - (os::boot_now() - TimePoint::from_ns(0));
+  return to_duration(os::wall_now_ms() - kEpoch) - (os::boot_now() - TimePoint::from_ns(0));
 }
 
 /// The end of --max-delay, on the clock of os::boot_now().
 TimePoint late_at(const config::OccurrenceConfig& occurrence) {
   if (occurrence.max_delay.is_infinite()) return TimePoint::never();
-  const Duration due = Duration::seconds(occurrence.details.due) - wall_clock_offset();
+  const Duration due = to_duration(occurrence.details.due - kEpoch) - wall_clock_offset();
   return TimePoint::from_ns(0) + due + occurrence.max_delay;
 }
 
@@ -128,7 +129,9 @@ Runtime::Runtime(const config::Config& config, const ProcessContext& context, Lo
   parameters_.may_have_twin = store::allows_twin_keys(config.lock.prefix);
   parameters_.ttl = config.lock.timing.ttl;
   parameters_.token = [this](core::Attempt attempt) { return token(attempt); };
-  parameters_.wall_ms = [this](core::Attempt attempt) { return attempt_start_ms(attempt); };
+  parameters_.wall_ms = [this](core::Attempt attempt) {
+    return to_unix_ms(attempt_start(attempt));
+  };
   parameters_.min_uptime = config.lock.min_uptime;
   parameters_.checks_eviction = log.is_enabled(LogLevel::info);
   parameters_.multiple_servers = config.servers.urls.size() > 1;
@@ -178,10 +181,10 @@ void Runtime::add_client(ServerIndex server, const redis::Url& url) {
       url, config_.servers.sentinel, client_timeouts(), io, parameters_, sinks));
 }
 
-std::int64_t Runtime::attempt_start_ms(core::Attempt attempt) {
+WallTimeMs Runtime::attempt_start(core::Attempt attempt) {
   // Keep many attempts: an old one may still have to be released on a server that was unreachable.
   constexpr std::size_t kMaxCachedAttempts = 100'000;
-  const std::int64_t start = attempt_starts_.try_emplace(attempt, os::wall_ms()).first->second;
+  const WallTimeMs start = attempt_starts_.try_emplace(attempt, os::wall_now_ms()).first->second;
   if (attempt_starts_.size() > kMaxCachedAttempts) attempt_starts_.erase(attempt_starts_.begin());
   return start;
 }
@@ -191,7 +194,7 @@ Token Runtime::token(core::Attempt attempt) {
   return store::make_token(parameters_.run_id, attempt,
                            {.host = host_,
                             .pid = ::getpid(),
-                            .since = attempt_start_ms(attempt) / 1000,
+                            .since = whole_seconds(attempt_start(attempt)),
                             .user = user_,
                             .note = config_.lock.note.value_or("")});
 }

@@ -5,7 +5,6 @@
 // expired deadline takes precedence over a reply that would extend it.
 #pragma once
 
-#include <cstdint>
 #include <deque>
 #include <map>
 #include <memory>
@@ -15,6 +14,7 @@
 #include <vector>
 
 #include "base/log.h"
+#include "base/wall_time.h"
 #include "client/lease_client.h"
 #include "config/config.h"
 #include "core/run.h"
@@ -61,8 +61,8 @@ class Runtime {
   report::Incidents incidents() const;
 
  private:
-  /// The start of an attempt in ms since the epoch; cached, so that all servers get the same value.
-  std::int64_t attempt_start_ms(core::Attempt attempt);
+  /// The start of an attempt; cached, so that all servers get the same value.
+  WallTimeMs attempt_start(core::Attempt attempt);
   Token token(core::Attempt attempt);
   void add_client(ServerIndex server, const redis::Url& url);
   client::LeaseTimeouts client_timeouts() const;
@@ -107,7 +107,7 @@ class Runtime {
   TimePoint now_;
   /// Wall clock minus CLOCK_BOOTTIME in the previous iteration.
   Duration wall_clock_offset_;
-  std::map<core::Attempt, std::int64_t> attempt_starts_;  ///< see attempt_start_ms()
+  std::map<core::Attempt, WallTimeMs> attempt_starts_;  ///< see attempt_start()
   const std::string host_;
   /// The user name for the token; empty without --note.
   const std::string user_;

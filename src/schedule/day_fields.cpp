@@ -1,5 +1,6 @@
 #include "schedule/day_fields.h"
 
+#include "base/wall_time.h"
 #include "schedule/canonical_text.h"
 #include "schedule/occurrence.h"
 
@@ -7,12 +8,12 @@ namespace redlock::schedule {
 namespace {
 
 /// The time that a scheduler may take to start a job, such as a Pod.
-constexpr std::int64_t kStartDelaySeconds = 120;
+constexpr Seconds kMaxStartDelay{120};
 
 }  // namespace
 
 std::optional<EitherDayTime> find_either_day_time(const Expression& expression,
-                                                  const UtcOffset& utc_offset, std::int64_t now) {
+                                                  const UtcOffset& utc_offset, WallTime now) {
   // Schedulers cannot disagree about a calendar expression, because only systemd reads it.
   if (expression.dst_rule != DstRule::cron || !expression.requires_both_day_fields())
     return std::nullopt;
@@ -26,7 +27,7 @@ std::optional<EitherDayTime> find_either_day_time(const Expression& expression,
   const Expression either = Expression::from_fields(fields).value();
   const Occurrence theirs = current_occurrence(either, utc_offset, now);
   const bool is_additional = theirs.due > current_occurrence(expression, utc_offset, now).due;
-  if (!is_additional || now - theirs.due > kStartDelaySeconds) return std::nullopt;
+  if (!is_additional || now - theirs.due > kMaxStartDelay) return std::nullopt;
   return EitherDayTime{theirs.id, theirs.due, canonical_text(either)};
 }
 

@@ -3,10 +3,10 @@
 // has a new host name, so those additional starts are not found as repeated starts of one host.
 #pragma once
 
-#include <cstdint>
 #include <optional>
 #include <string>
 
+#include "base/wall_time.h"
 #include "schedule/expression.h"
 #include "schedule/time_zone.h"
 
@@ -16,16 +16,16 @@ namespace redlock::schedule {
 struct EitherDayTime {
   /// The occurrence ID that this time would have if the schedule were `portable_text`.
   std::string id;
-  /// When a scheduler that accepts either day field starts the job, in Unix seconds.
-  std::int64_t due = 0;
+  /// When a scheduler that accepts either day field starts the job.
+  WallTime due = {};
   /// The schedule, rewritten so that every scheduler starts the job if either day field matches.
   std::string portable_text;
 };
 
-/// The EitherDayTime that explains a start at `now` (Unix seconds), if any. The start may be up to
-/// kLookAheadSeconds early or two minutes late. If all schedulers agree about `expression`, returns
-/// nullopt without calling `utc_offset`.
+/// The EitherDayTime that explains a start at `now`, if any. The start may be up to kLookAhead
+/// early or two minutes late. If all schedulers agree about `expression`, returns nullopt without
+/// calling `utc_offset`.
 std::optional<EitherDayTime> find_either_day_time(const Expression& expression,
-                                                  const UtcOffset& utc_offset, std::int64_t now);
+                                                  const UtcOffset& utc_offset, WallTime now);
 
 }  // namespace redlock::schedule

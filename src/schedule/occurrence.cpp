@@ -7,33 +7,33 @@
 #include <algorithm>
 #include <chrono>
 
+#include "base/wall_time.h"
+
 namespace redlock::schedule {
 namespace {
 
-using std::chrono::seconds;
-
 /// The largest change of the UTC offset, and therefore the largest error of an estimate.
-constexpr seconds kMaxShift = std::chrono::days(1);
+constexpr Seconds kMaxShift = std::chrono::days(1);
 /// A match this close to where the search began is exact; a farther one is estimated again.
-constexpr seconds kExactDistance = 2 * kMaxShift;
+constexpr Seconds kExactDistance = 2 * kMaxShift;
 /// How far a search looks for a transition; a farther one cannot affect an exact match.
-constexpr seconds kTransitionDistance = kExactDistance + kMaxShift;
+constexpr Seconds kTransitionDistance = kExactDistance + kMaxShift;
 
 struct Match {
-  UtcTime due;
+  WallTime due;
   CivilTime local;
   bool second_pass = false;
 };
 
-CivilTime to_civil(UtcTime time, seconds offset) {
+CivilTime to_civil(WallTime time, Seconds offset) {
   return CivilTime(time.time_since_epoch() + offset);
 }
 
-UtcTime to_utc(CivilTime time, seconds offset) {
-  return UtcTime(time.time_since_epoch() - offset);
+WallTime to_utc(CivilTime time, Seconds offset) {
+  return WallTime(time.time_since_epoch() - offset);
 }
 
-Transition transition_near(const UtcOffset& utc_offset, UtcTime time) {
+Transition transition_near(const UtcOffset& utc_offset, WallTime time) {
   return find_transition(utc_offset, time - kTransitionDistance, time + kTransitionDistance);
 }
 
@@ -55,7 +55,7 @@ CivilTime resume_time(const Expression& expression, const Transition& transition
   return to_civil(at, repeats ? after : std::max(before, after));
 }
 
-Match estimate_latest(const Expression& expression, const Transition& transition, UtcTime time) {
+Match estimate_latest(const Expression& expression, const Transition& transition, WallTime time) {
   const auto [at, before, after] = transition;
   if (time >= at) {
     const CivilTime local = expression.latest(to_civil(time, after));
@@ -63,11 +63,11 @@ Match estimate_latest(const Expression& expression, const Transition& transition
     if (local >= resume_time(expression, transition))
       return {to_utc(local, after), local, local < to_civil(at, before)};
   }
-  const CivilTime local = expression.latest(to_civil(std::min(time, at - seconds(1)), before));
+  const CivilTime local = expression.latest(to_civil(std::min(time, at - Seconds(1)), before));
   return {to_utc(local, before), local};
 }
 
-UtcTime estimate_next(const Expression& expression, const Transition& transition, UtcTime time) {
+WallTime estimate_next(const Expression& expression, const Transition& transition, WallTime time) {
   const auto [at, before, after] = transition;
   if (time < at) {
     const CivilTime local = expression.next(to_civil(time, before));
@@ -75,13 +75,13 @@ UtcTime estimate_next(const Expression& expression, const Transition& transition
     if (local < to_civil(at, before)) return to_utc(local, before);
   }
   const CivilTime from =
-      std::max(to_civil(time, after), resume_time(expression, transition) - seconds(1));
+      std::max(to_civil(time, after), resume_time(expression, transition) - Seconds(1));
   return to_utc(expression.next(from), after);
 }
 
 Match find_latest(const Expression& expression, const UtcOffset& utc_offset, Transition nearby,
-                  UtcTime time) {
-  const UtcTime limit = time - seconds(kMaxSearchSeconds);
+                  WallTime time) {
+  const WallTime limit = time - kMaxSearch;
   for (;;) {
     const Match match = estimate_latest(expression, nearby, time);
     if (time - match.due <= kExactDistance || match.due < limit) return match;
@@ -90,19 +90,19 @@ Match find_latest(const Expression& expression, const UtcOffset& utc_offset, Tra
   }
 }
 
-UtcTime find_next(const Expression& expression, const UtcOffset& utc_offset, Transition nearby,
-                  UtcTime time) {
-  const UtcTime limit = time + seconds(kMaxSearchSeconds);
+WallTime find_next(const Expression& expression, const UtcOffset& utc_offset, Transition nearby,
+                   WallTime time) {
+  const WallTime limit = time + kMaxSearch;
   for (;;) {
-    const UtcTime due = estimate_next(expression, nearby, time);
+    const WallTime due = estimate_next(expression, nearby, time);
     if (due - time <= kExactDistance || due > limit) return due;
-    time = due - kMaxShift - seconds(1);
+    time = due - kMaxShift - Seconds(1);
     nearby = transition_near(utc_offset, time);
   }
 }
 
 /// Formats the magnitude of `duration` as HH:MM.
-std::string format_clock(seconds duration) {
+std::string format_clock(Seconds duration) {
   const std::chrono::hh_mm_ss clock(duration);
   return fmt::format("{:02}:{:02}", clock.hours().count(), clock.minutes().count());
 }
@@ -116,7 +116,7 @@ std::string format_civil(CivilTime time) {
 }
 
 std::string format_id(const Expression& expression, const Match& match) {
-  const CivilTime utc = to_civil(match.due, seconds(0));
+  const CivilTime utc = to_civil(match.due, Seconds(0));
   if (expression.matches_every_hour()) return format_civil(utc) + 'Z';
   if (!match.second_pass) return format_civil(match.local);
   return format_civil(match.local) + (match.local < utc ? '-' : '+') +
@@ -126,13 +126,13 @@ std::string format_id(const Expression& expression, const Match& match) {
 }  // namespace
 
 Occurrence current_occurrence(const Expression& expression, const UtcOffset& utc_offset,
-                              std::int64_t now) {
-  const UtcTime time(seconds(now + kLookAheadSeconds));
+                              WallTime now) {
+  const WallTime time = now + kLookAhead;
   const Transition nearby = transition_near(utc_offset, time);
   const Match match = find_latest(expression, utc_offset, nearby, time);
   return {.id = format_id(expression, match),
-          .due = match.due.time_since_epoch().count(),
-          .next_due = find_next(expression, utc_offset, nearby, time).time_since_epoch().count()};
+          .due = match.due,
+          .next_due = find_next(expression, utc_offset, nearby, time)};
 }
 
 }  // namespace redlock::schedule

@@ -1,9 +1,10 @@
 // Identifies the scheduled time to which a start belongs.
 #pragma once
 
-#include <cstdint>
+#include <chrono>
 #include <string>
 
+#include "base/wall_time.h"
 #include "schedule/expression.h"
 #include "schedule/time_zone.h"
 
@@ -11,11 +12,11 @@ namespace redlock::schedule {
 
 /// A start this early belongs to the next occurrence, because the trigger may come from a host
 /// whose clock is ahead.
-inline constexpr std::int64_t kLookAheadSeconds = 5;
+inline constexpr Seconds kLookAhead{5};
 
 /// A search gives up at this distance and returns the time that it has reached. That happens only
 /// if transitions skip every time of the expression, such as 02:30 on the last Sunday of March.
-inline constexpr std::int64_t kMaxSearchSeconds = 100LL * 366 * 86'400;
+inline constexpr Seconds kMaxSearch = std::chrono::days(100 * 366);
 
 struct Occurrence {
   /// Stored on the servers and compared between versions, so these formats must not change:
@@ -23,13 +24,13 @@ struct Occurrence {
   ///   2026-12-25T02:30        otherwise, local time
   ///   2026-10-25T02:30+01:00  the second pass through a repeated local time
   std::string id;
-  /// When this occurrence is due, in Unix seconds. At most `now + kLookAheadSeconds`.
-  std::int64_t due = 0;
-  /// When the following occurrence is due, in Unix seconds. Exceeds `now + kLookAheadSeconds`.
-  std::int64_t next_due = 0;
+  /// When this occurrence is due. At most `now + kLookAhead`.
+  WallTime due = {};
+  /// When the following occurrence is due. Exceeds `now + kLookAhead`.
+  WallTime next_due = {};
 };
 
-/// The latest occurrence that is due at `now + kLookAheadSeconds`, in Unix seconds.
+/// The latest occurrence that is due at `now + kLookAhead`.
 ///
 /// Under DstRule::cron, a schedule that matches every hour is due whenever the local clock matches.
 /// For other schedules, local times that a transition skips are due at the transition, as one
@@ -37,6 +38,6 @@ struct Occurrence {
 ///
 /// Assumes that transitions are more than six days apart and shift the clock by at most one day.
 Occurrence current_occurrence(const Expression& expression, const UtcOffset& utc_offset,
-                              std::int64_t now);
+                              WallTime now);
 
 }  // namespace redlock::schedule

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <array>
+#include <chrono>
 #include <climits>
 #include <cstddef>
 #include <cstdlib>
@@ -19,6 +20,7 @@
 #include "base/files.h"
 #include "base/printable.h"
 #include "base/text.h"
+#include "base/wall_time.h"
 
 namespace redlock::schedule {
 namespace {
@@ -158,23 +160,23 @@ constexpr const char* kSystemZoneFile = "/etc/localtime";
 constexpr const char* kSystemZoneNameFile = "/etc/timezone";
 
 UtcOffset utc_zone() {
-  return [](std::int64_t) { return std::int64_t{0}; };
+  return [](WallTime) { return Seconds(0); };
 }
 
 /// Returns a function that asks the C library for offsets in the zone `tz`. The library reads only
 /// TZ, so the function swaps `environ`; setenv() would modify the array that COMMAND inherits.
 UtcOffset libc_zone(std::string_view tz) {
-  return [variable = fmt::format("TZ={}", tz)](std::int64_t unix_seconds) mutable {
+  return [variable = fmt::format("TZ={}", tz)](WallTime at) mutable {
     std::array<char*, 2> temporary = {variable.data(), nullptr};
     char** const original = std::exchange(environ, temporary.data());
     ::tzset();
-    const std::time_t time = unix_seconds;
+    const std::time_t time = to_unix(at);
     std::tm local{};
     const bool converted = ::localtime_r(&time, &local) != nullptr;
     environ = original;
     ::tzset();
     RR_ASSERT(converted);
-    return std::int64_t{local.tm_gmtoff};
+    return Seconds(local.tm_gmtoff);
   };
 }
 
@@ -213,14 +215,13 @@ Result<std::string> select_zone(const char* cron_tz, const char* tz) {
 
 /// Caches the offsets of `zone` by day in UTC. Assumes at most one transition a day.
 UtcOffset with_cache(const UtcOffset& zone) {
-  const auto cache = std::make_shared<std::map<UtcTime, Transition>>();
-  return [zone, cache](std::int64_t unix_seconds) {
-    const UtcTime time{std::chrono::seconds(unix_seconds)};
-    const UtcTime day = std::chrono::floor<std::chrono::days>(time);
+  const auto cache = std::make_shared<std::map<WallTime, Transition>>();
+  return [zone, cache](WallTime time) {
+    const WallTime day = std::chrono::floor<std::chrono::days>(time);
     const auto [entry, is_new] = cache->try_emplace(day);
     Transition& transition = entry->second;
     if (is_new) transition = find_transition(zone, day, day + std::chrono::days(1));
-    return (time < transition.at ? transition.before : transition.after).count();
+    return time < transition.at ? transition.before : transition.after;
   };
 }
 
@@ -237,16 +238,12 @@ Result<UtcOffset> load_shared_zone(const std::string& name) {
 
 }  // namespace
 
-Transition find_transition(const UtcOffset& utc_offset, UtcTime low, UtcTime high) {
-  using std::chrono::seconds;
-  const auto offset = [&](UtcTime at) {
-    return seconds(utc_offset(at.time_since_epoch().count()));
-  };
-  const seconds before = offset(low);
-  const seconds after = offset(high);
-  while (before != after && high - low > seconds(1)) {
-    const UtcTime middle = low + (high - low) / 2;
-    (offset(middle) == before ? low : high) = middle;
+Transition find_transition(const UtcOffset& utc_offset, WallTime low, WallTime high) {
+  const Seconds before = utc_offset(low);
+  const Seconds after = utc_offset(high);
+  while (before != after && high - low > Seconds(1)) {
+    const WallTime middle = low + (high - low) / 2;
+    (utc_offset(middle) == before ? low : high) = middle;
   }
   return {high, before, after};
 }

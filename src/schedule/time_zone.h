@@ -1,31 +1,28 @@
 // Selects, validates and names the time zone of a schedule.
 #pragma once
 
-#include <chrono>
 #include <cstddef>
-#include <cstdint>
 #include <functional>
 #include <string>
 #include <string_view>
 
 #include "base/result.h"
+#include "base/wall_time.h"
 
 namespace redlock::schedule {
 
-/// The offset of local time at an instant, in seconds east of UTC.
-using UtcOffset = std::function<std::int64_t(std::int64_t unix_seconds)>;
-
-using UtcTime = std::chrono::sys_seconds;
+/// The offset of local time at an instant, east of UTC.
+using UtcOffset = std::function<Seconds(WallTime)>;
 
 /// A change of the UTC offset. Equal offsets mean that there is none.
 struct Transition {
-  UtcTime at;
-  std::chrono::seconds before;
-  std::chrono::seconds after;
+  WallTime at;
+  Seconds before;
+  Seconds after;
 };
 
 /// The transition after `low` and not after `high`. Assumes that there is at most one.
-Transition find_transition(const UtcOffset& utc_offset, UtcTime low, UtcTime high);
+Transition find_transition(const UtcOffset& utc_offset, WallTime low, WallTime high);
 
 /// Returns the zone of a schedule, given the values of CRON_TZ and TZ, or nullptr; they are not
 /// retained. Selects `cron_tz` unless it is empty, then `tz` (empty means UTC), then the system's

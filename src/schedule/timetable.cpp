@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "base/printable.h"
+#include "base/wall_time.h"
 #include "schedule/occurrence.h"
 #include "schedule/syntax.h"
 
@@ -12,9 +13,9 @@ namespace redlock::schedule {
 namespace {
 
 /// Cancels the look-ahead of current_occurrence(), and clamps `time` to the range of the calendar.
-std::int64_t without_look_ahead(std::int64_t time) {
-  constexpr std::int64_t kMaxTime = std::int64_t{1} << 36U;
-  return std::clamp<std::int64_t>(time, 0, kMaxTime) - kLookAheadSeconds;
+WallTime without_look_ahead(WallTime time) {
+  constexpr WallTime kMaxTime = from_unix(1LL << 36);
+  return std::clamp(time, kEpoch, kMaxTime) - kLookAhead;
 }
 
 }  // namespace
@@ -34,15 +35,15 @@ Result<Timetable> Timetable::parse(const std::string& text, const std::string& z
   return Timetable(expression, std::move(offset).value());
 }
 
-std::int64_t Timetable::first_after(std::int64_t time) const {
+WallTime Timetable::first_after(WallTime time) const {
   return current_occurrence(expression_, zone_, without_look_ahead(time)).next_due;
 }
 
-std::int64_t Timetable::last_until(std::int64_t time) const {
+WallTime Timetable::last_until(WallTime time) const {
   return current_occurrence(expression_, zone_, without_look_ahead(time)).due;
 }
 
-std::string Timetable::id_at(std::int64_t time) const {
+std::string Timetable::id_at(WallTime time) const {
   return current_occurrence(expression_, zone_, without_look_ahead(time)).id;
 }
 

@@ -1,19 +1,19 @@
 // The times of a schedule that another host has stored.
 #pragma once
 
-#include <cstdint>
 #include <string>
 #include <utility>
 
 #include "base/result.h"
+#include "base/wall_time.h"
 #include "schedule/expression.h"
 #include "schedule/time_zone.h"
 
 namespace redlock::schedule {
 
-/// Finds the scheduled times, in Unix seconds. They agree with current_occurrence(), with one
-/// exception: cron(8) does not make up for a skipped local time if the minute or the hour is a
-/// wildcard, so that time is omitted. A run that does start for it still gets its own ID.
+/// Finds the scheduled times. They agree with current_occurrence(), with one exception: cron(8)
+/// does not make up for a skipped local time if the minute or the hour is a wildcard, so that time
+/// is omitted. A run that does start for it still gets its own ID.
 class Timetable {
  public:
   /// `text` and `zone` are an untrusted canonical_text() and zone_name(). The error message is
@@ -22,11 +22,11 @@ class Timetable {
                                  DstRule dst_rule);
 
   /// The earliest scheduled time after `time`.
-  std::int64_t first_after(std::int64_t time) const;
+  WallTime first_after(WallTime time) const;
   /// The latest scheduled time at or before `time`.
-  std::int64_t last_until(std::int64_t time) const;
+  WallTime last_until(WallTime time) const;
   /// The occurrence ID of last_until(`time`).
-  std::string id_at(std::int64_t time) const;
+  std::string id_at(WallTime time) const;
 
  private:
   Timetable(const Expression& expression, UtcOffset zone)

@@ -9,6 +9,7 @@
 
 #include "base/printable.h"
 #include "base/text.h"
+#include "base/wall_time.h"
 #include "os/clock.h"
 #include "store/scripts.h"
 #include "store/start_details.h"
@@ -86,8 +87,8 @@ Duration current_clock(Duration updated_at, Duration ttl, std::string_view entri
   // Without an entry the maximum is assumed, so that an old success does not appear recent.
   const std::optional<HistoryEntry> latest = parse_run(take_field(entries, "\n"), updated_at);
   if (!latest) return updated_at + kHistoryTtl;
-  const Duration written = Duration::seconds(latest->origin.since) + latest->start_age();
-  return updated_at + std::max(Duration::milliseconds(os::wall_ms()) - written, Duration());
+  const Duration written = to_duration(latest->origin.since - kEpoch) + latest->start_age();
+  return updated_at + std::max(to_duration(os::wall_now_ms() - kEpoch) - written, Duration());
 }
 
 }  // namespace

@@ -6,6 +6,7 @@
 #include <iterator>
 
 #include "base/text.h"
+#include "base/wall_time.h"
 #include "store/keys.h"
 #include "store/occurrences.h"
 #include "store/scripts.h"
@@ -40,15 +41,15 @@ redis::Command notice_command(const NoticeRequest& request) {
                                           encode_field(notice.host), encode_field(notice.detail));
   return redis::eval_command(
       scripts::kAddNotice, {occurrence_key(request.key)},
-      {encode_field(request.candidate.run), std::to_string(request.candidate.quiet_until),
-       encode_field(notice.cause), encode_field(notice.subject), std::to_string(notice.time),
-       details, std::to_string(request.since), encode_occurrence(request.occurrence),
-       encode_field(request.holder)});
+      {encode_field(request.candidate.run), std::to_string(to_unix(request.candidate.quiet_until)),
+       encode_field(notice.cause), encode_field(notice.subject),
+       std::to_string(to_unix(notice.time)), details, std::to_string(request.since),
+       encode_occurrence(request.occurrence), encode_field(request.holder)});
 }
 
 std::optional<Reporter> parse_reporter(const redis::Reply& reply) {
   if (reply.elements.size() != 3) return std::nullopt;
-  return Reporter{parse_integer<std::int64_t>(reply.elements[2].text).value_or(0),
+  return Reporter{from_unix(parse_integer<std::int64_t>(reply.elements[2].text).value_or(0)),
                   reply.elements[1].text};
 }
 
@@ -62,7 +63,7 @@ std::vector<Notice> parse_notices(std::string_view text) {
     notice.subject = take_decoded(fields);
     const auto time = parse_integer<std::uint32_t>(take_field(fields, " "));
     if (!time) continue;
-    notice.time = *time;
+    notice.time = from_unix(*time);
     const auto* const name = std::ranges::find(kKindNames, take_field(fields, " "));
     if (name != std::end(kKindNames)) notice.kind = static_cast<Notice::Kind>(name - kKindNames);
     notice.host = take_decoded(fields);

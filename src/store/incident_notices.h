@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/strong.h"
+#include "base/wall_time.h"
 #include "redis/reply.h"
 
 namespace redlock::store {
@@ -35,17 +36,17 @@ struct Notice {
   /// Empty for a lasting condition, which is reported again when the quiet period has ended.
   std::string subject = {};
   std::string detail = {};
-  /// The host that has observed the incident, and when, in seconds since the epoch.
+  /// The host that has observed the incident, and when.
   std::string host = {};
-  std::int64_t time = 0;
+  WallTime time = {};
 };
 
 const char* name_of(Notice::Kind kind);
 
 /// Who reports a notice, and until when its cause is then not reported again.
 struct Reporter {
-  /// The end of the quiet period, in seconds since the epoch. Reporters sort by it, earliest first.
-  std::int64_t quiet_until = 0;
+  /// The end of the quiet period. Reporters sort by it, earliest first.
+  WallTime quiet_until = {};
   /// The ID of the run that reports; any other text means that nobody does.
   std::string run = {};
 
@@ -58,8 +59,8 @@ struct NoticeRequest {
   Notice notice;
   /// The proposed reporter. It loses if the subject has one, or the cause is in a quiet period.
   Reporter candidate = {};
-  /// When the problem began, in seconds since the epoch. Older notices do not suppress this one.
-  std::int64_t since = 0;
+  /// When the problem began. Older notices do not suppress this one.
+  std::int64_t since = 0;  // TEMPORARY
   /// Nothing is stored or reported if the run with the ID `holder` has started `occurrence`.
   std::string occurrence = {};
   std::string holder = {};

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "base/printable.h"
+#include "base/wall_time.h"
 #include "store/keys.h"
 #include "store/lock_status.h"
 #include "store/occurrences.h"
@@ -20,18 +21,18 @@ std::optional<Holder> parse_pause(std::string_view value) {
   return parse_origin(value.substr(kPausePrefix.size()));
 }
 
-redis::Command pause_command(const std::string& key, const GlobPause& pause, std::int64_t now_ms) {
+redis::Command pause_command(const std::string& key, const GlobPause& pause, WallTimeMs now) {
   const std::int64_t ttl =
       pause.remaining.is_infinite() ? scripts::kPttlNoExpiry : pause.remaining.ms();
   return redis::eval_command(
       scripts::kSetPause, {key},
-      {percent_encode(pause.glob, " "), std::to_string(now_ms),
+      {percent_encode(pause.glob, " "), std::to_string(to_unix_ms(now)),
        std::string(kPausePrefix) + format_origin(pause.origin), std::to_string(ttl)});
 }
 
-redis::Command resume_command(const std::string& key, std::string_view glob, std::int64_t now_ms) {
+redis::Command resume_command(const std::string& key, std::string_view glob, WallTimeMs now) {
   return redis::eval_command(scripts::kSetPause, {key},
-                             {percent_encode(glob, " "), std::to_string(now_ms)});
+                             {percent_encode(glob, " "), std::to_string(to_unix_ms(now))});
 }
 
 PauseReply parse_pause_reply(const redis::Reply& reply) {

@@ -1,13 +1,13 @@
 // Commands that set and end the pause of a job (--pause); see "Pause" in store/README.md.
 #pragma once
 
-#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "base/time.h"
+#include "base/wall_time.h"
 #include "redis/reply.h"
 #include "store/scripts.h"
 #include "store/token.h"
@@ -29,14 +29,13 @@ struct GlobPause : Pause {
 };
 
 /// The command that stores `pause` in `key`, unless that holds something else. A pause by name
-/// replaces all others; one by glob only that of the same glob. `now_ms` is the time since the
-/// epoch. A wrong value affects the other pauses only while one of them is infinite.
-redis::Command pause_command(const std::string& key, const GlobPause& pause,
-                             std::int64_t now_ms = 0);
+/// replaces all others; one by glob only that of the same glob. A wrong `now` affects the other
+/// pauses only while one of them is infinite.
+redis::Command pause_command(const std::string& key, const GlobPause& pause, WallTimeMs now = {});
 /// The command that ends the pause of `glob`; if `key` has no line for it, those of all globs. With
 /// an empty `glob`, it ends all pauses.
 redis::Command resume_command(const std::string& key, std::string_view glob = {},
-                              std::int64_t now_ms = 0);
+                              WallTimeMs now = {});
 
 struct PauseReply {
   /// `ok` if a pause was stored or ended, and `held` if the key holds something else.

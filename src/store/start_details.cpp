@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "base/text.h"
+#include "base/wall_time.h"
 #include "store/occurrences.h"
 #include "store/token.h"
 
@@ -22,7 +23,8 @@ std::string format_schedule(const StartDetails& details) {
   if (details.schedule.empty()) return "";
   return fmt::format("schedule={};zone={};due={};next={}{}",
                      percent_encode(details.schedule, ";[]"), percent_encode(details.zone, ";[]"),
-                     details.due, details.next_due, details.has_systemd_dst ? ";dst=systemd" : "");
+                     to_unix(details.due), to_unix(details.next_due),
+                     details.has_systemd_dst ? ";dst=systemd" : "");
 }
 
 std::string with_details(const std::string& token, const StartDetails& details) {
@@ -30,7 +32,7 @@ std::string with_details(const std::string& token, const StartDetails& details) 
   const auto add = [&text](std::string_view name, std::int64_t value) {
     text += fmt::format("{}{}={}", text.empty() ? "" : ";", name, value);
   };
-  if (details.clock_offset) add("offset", *details.clock_offset);
+  if (details.clock_offset) add("offset", details.clock_offset->count());
   if (details.took_ms) add("took", *details.took_ms);
   if (details.forwarded_signal != 0) add("signal", details.forwarded_signal);
   std::string result = without_note(token);
@@ -47,10 +49,10 @@ StartDetails parse_details(std::string_view text) {
     const std::optional<std::int64_t> number = parse_stored_number(value);
     if (name == "schedule") details.schedule = percent_decode(value);
     if (name == "zone") details.zone = percent_decode(value);
-    if (name == "due") details.due = number.value_or(0);
-    if (name == "next") details.next_due = number.value_or(0);
+    if (name == "due") details.due = from_unix(number.value_or(0));
+    if (name == "next") details.next_due = from_unix(number.value_or(0));
     if (name == "dst") details.has_systemd_dst = value == "systemd";
-    if (name == "offset") details.clock_offset = number;
+    if (name == "offset") details.clock_offset = std::optional<Seconds>(number);
     if (name == "took") details.took_ms = number;
     if (name == "signal") details.forwarded_signal = parse_integer<int>(value).value_or(0);
   }

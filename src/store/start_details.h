@@ -6,22 +6,23 @@
 #include <string>
 #include <string_view>
 
+#include "base/wall_time.h"
 #include "core/requests.h"
 
 namespace redlock::store {
 
-/// Times are in seconds since the epoch. Archived starts and those of 1.0.0 have no details.
+/// Archived starts and those of 1.0.0 have no details.
 struct StartDetails {
   /// schedule::canonical_text() and schedule::zone_name(); empty without --schedule, or if unknown.
   std::string schedule = {};
   std::string zone = {};
-  /// When the occurrence and the following one are due; 0 without --schedule.
-  std::int64_t due = 0;
-  std::int64_t next_due = 0;
+  /// When the occurrence and the following one are due; kEpoch without --schedule.
+  WallTime due = {};
+  WallTime next_due = {};
   /// Whether the schedule follows systemd's rule for daylight saving time. 1.1.0 ignores this.
   bool has_systemd_dst = false;
-  /// How many seconds the host's clock is ahead of the server's; nullopt if that is unknown.
-  std::optional<std::int64_t> clock_offset = {};
+  /// How far the host's clock is ahead of the server's; nullopt if that is unknown.
+  std::optional<Seconds> clock_offset = {};
   /// Known once the run has ended: its duration, and the signal forwarded to COMMAND, or 0.
   std::optional<std::int64_t> took_ms = {};
   int forwarded_signal = 0;

@@ -7,6 +7,7 @@
 
 #include "base/printable.h"
 #include "base/text.h"
+#include "base/wall_time.h"
 
 namespace redlock::store {
 namespace {
@@ -51,7 +52,7 @@ std::string format_origin(const Holder& holder) {
     text += fmt::format("{}{}: {}]", kNoteOpen, escaped_field(holder.user, ":", kMaxUserBytes),
                         printable(holder.note, kMaxNoteBytes));
   }
-  return fmt::format("{}:{}:{}", text, holder.pid, holder.since);
+  return fmt::format("{}:{}:{}", text, holder.pid, to_unix(holder.since));
 }
 
 Token make_token(std::string_view run_id, core::Attempt attempt, const Holder& holder) {
@@ -73,7 +74,7 @@ std::optional<Holder> parse_origin(std::string_view text) {
   // Only older versions store an empty host name; newer ones store "unknown".
   if (text.empty()) text = "unknown";
   const std::size_t open = text.ends_with(']') ? text.find(kNoteOpen) : std::string_view::npos;
-  Holder holder{printable(text.substr(0, open), 255), *pid, *since};
+  Holder holder{printable(text.substr(0, open), 255), *pid, from_unix(*since)};
   if (open == std::string_view::npos) return holder;
   text.remove_suffix(1);
   text.remove_prefix(open + kNoteOpen.size());

@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "base/strong.h"
+#include "base/wall_time.h"
 #include "core/requests.h"
 
 namespace redlock::store {
@@ -17,8 +18,8 @@ struct Holder {
   /// The host name, which is escaped and truncated when a token is formatted or parsed.
   std::string host;
   std::int64_t pid = 0;
-  /// When the lock was acquired, in seconds since the epoch by that host's clock.
-  std::int64_t since = 0;
+  /// When the lock was acquired, by that host's clock.
+  WallTime since = {};
   /// COMMAND has ended, but the lock is retained until it expires.
   bool finished = false;
   /// The user name and the --note text; both are empty without --note, and `note` requires `user`.

@@ -7,6 +7,7 @@
 #include <tuple>
 
 #include "base/text.h"
+#include "base/wall_time.h"
 #include "core/deadlines.h"
 #include "fuzz/fuzz.h"
 #include "inspect/job_json.h"
@@ -23,7 +24,7 @@ using job::JobCopies;
 using job::JobCopy;
 
 /// 2027-01-15 08:00 UTC. The times in the seeds are shortly before it.
-constexpr std::int64_t kNow = 1'800'000'000;
+constexpr WallTime kNow = from_unix(1'800'000'000);
 constexpr std::size_t kMaxServers = 5;
 
 redis::Reply take_value(std::string_view& text) {
@@ -71,7 +72,7 @@ JobCopy take_copy(std::string_view& text, const std::string& id) {
 Job merged(const JobCopies& copies, const std::string& id) {
   config::Config config;
   config.lock.occurrence.id = id;
-  return job::merge(config, "job", copies, {.boot = {}, .seconds = kNow});
+  return job::merge(config, "job", copies, {.boot = {}, .wall = kNow});
 }
 
 /// Whether a quorum of the servers has replied and satisfies `condition`.

@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "base/duration.h"
+#include "base/wall_time.h"
 #include "fuzz/fuzz.h"
 #include "redis/cluster_routing.h"
 #include "redis/errors.h"
@@ -112,17 +113,17 @@ void fuzz_schedule(std::string_view text) {
   const auto number = [&](std::size_t i) {
     return std::int64_t{static_cast<unsigned char>(text[i])} - 128;
   };
-  const std::int64_t transition = 1'800'000'000 + number(0) * 1'000'800;
-  const std::int64_t now = transition + number(1) * number(1) * number(1);
-  const schedule::UtcOffset zone = [&](std::int64_t time) {
-    return number(time < transition ? 2 : 3) * 300;
+  const WallTime transition = from_unix(1'800'000'000 + number(0) * 1'000'800);
+  const WallTime now = transition + Seconds(number(1) * number(1) * number(1));
+  const schedule::UtcOffset zone = [&](WallTime time) {
+    return Seconds(number(time < transition ? 2 : 3) * 300);
   };
-  const auto at = [&](std::int64_t time) {
-    return schedule::current_occurrence(expression, zone, time - schedule::kLookAheadSeconds);
+  const auto at = [&](WallTime time) {
+    return schedule::current_occurrence(expression, zone, time - schedule::kLookAhead);
   };
   const schedule::Occurrence current = at(now);
   RR_ASSERT(current.due <= now && current.next_due > now);
-  const schedule::Occurrence last_second = at(current.next_due - 1);
+  const schedule::Occurrence last_second = at(current.next_due - Seconds(1));
   RR_ASSERT(last_second.id == current.id && last_second.next_due == current.next_due);
   RR_ASSERT(at(current.next_due).id != current.id);
 
@@ -133,7 +134,7 @@ void fuzz_schedule(std::string_view text) {
   copy.dst_rule = expression.dst_rule;
   RR_ASSERT(copy.has_same_times(expression) && schedule::canonical_text(copy) == canonical);
   const schedule::Occurrence same =
-      schedule::current_occurrence(copy, zone, now - schedule::kLookAheadSeconds);
+      schedule::current_occurrence(copy, zone, now - schedule::kLookAhead);
   RR_ASSERT(same.id == current.id && same.next_due == current.next_due);
 
   if (const auto found = schedule::find_either_day_time(expression, zone, now))

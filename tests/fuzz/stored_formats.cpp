@@ -9,6 +9,7 @@
 
 #include "base/printable.h"
 #include "base/text.h"
+#include "base/wall_time.h"
 #include "fuzz/fuzz.h"
 #include "store/history.h"
 #include "store/occurrences.h"
@@ -49,7 +50,7 @@ auto fields_of(const store::StartDetails& details) {
 
 void check_holder(const store::Holder& holder) {
   RR_ASSERT(is_printable(holder.host + holder.user + holder.note));
-  RR_ASSERT(holder.pid > 0 && holder.since >= 0);
+  RR_ASSERT(holder.pid > 0 && holder.since >= kEpoch);
 }
 
 }  // namespace
@@ -64,7 +65,7 @@ void fuzz_token(std::string_view text) {
 
   const store::Holder written{.host = take_text(text),
                               .pid = 7,
-                              .since = take_number(text),
+                              .since = from_unix(take_number(text)),
                               .user = take_text(text),
                               .note = take_text(text)};
   const std::string token = store::make_token(kRunId, core::Attempt(1), written).get();
@@ -90,9 +91,9 @@ void fuzz_start(std::string_view text) {
   const store::Holder holder{.host = "host", .pid = 7, .user = "user", .note = take_text(text)};
   const store::StartDetails details{.schedule = "@" + take_text(text),
                                     .zone = take_text(text),
-                                    .due = take_number(text),
+                                    .due = from_unix(take_number(text)),
                                     .has_systemd_dst = id.size() % 2 == 0,
-                                    .clock_offset = -1,
+                                    .clock_offset = Seconds(-1),
                                     .took_ms = take_number(text)};
   const std::string token = store::make_token(kRunId, core::Attempt(2), holder).get();
   const core::Start start{.state = core::Start::State::succeeded,
@@ -147,9 +148,9 @@ void fuzz_notices(std::string_view text) {
                              .subject = take_text(text),
                              .detail = take_text(text),
                              .host = take_text(text),
-                             .time = take_number(text)};
+                             .time = from_unix(take_number(text))};
   // lua/add_notice.lua stores the first six of its nine arguments.
-  const redis::Command command = store::notice_command({LockKey("key"), notice, {0, "run"}});
+  const redis::Command command = store::notice_command({LockKey("key"), notice, {kEpoch, "run"}});
   const std::vector<store::Notice> read = store::parse_notices(fmt::format(
       "\tcancelled 0.0@{}\t{}", fmt::join(command.end() - 9, command.end() - 3, " "), text));
   RR_ASSERT(read.size() == store::parse_notices(text).size() + 1);
@@ -158,24 +159,25 @@ void fuzz_notices(std::string_view text) {
 
 /// The input is TIME|END|MARKS. A pause from TIME to END is added to the other marks.
 void fuzz_marks(std::string_view text) {
-  const std::int64_t time = take_number(text);
-  const std::int64_t end = parse_integer<std::uint32_t>(take_field(text, kSeparator)).value_or(0);
+  const WallTime time = from_unix(take_number(text));
+  const WallTime end =
+      from_unix(parse_integer<std::uint32_t>(take_field(text, kSeparator)).value_or(0));
   const store::PauseLog written{.time = time,
-                                .periods = {{time, end == 0 ? store::kEndless : end}}};
+                                .periods = {{time, end == kEpoch ? kEndOfTime : end}}};
   const std::string value = store::pause_log_command(LockKey("key"), written, end).back();
   const store::Marks before = store::parse_marks(text);
-  const store::Marks after =
-      store::parse_marks(fmt::format("{}\tcancelled 0.0@pause_end 0 {} {}", text, time, value));
+  const store::Marks after = store::parse_marks(
+      fmt::format("{}\tcancelled 0.0@pause_end 0 {} {}", text, to_unix(time), value));
   RR_ASSERT(after.pauses.value().time == time && after.pauses->periods.size() == 1);
   RR_ASSERT(after.pauses->periods[0].begin == time);
   RR_ASSERT(after.pauses->periods[0].end == written.periods[0].end);
   RR_ASSERT(!before.pauses || !before.pauses->periods.empty());
   RR_ASSERT(after.acknowledged == before.acknowledged);
-  RR_ASSERT(!after.acknowledged || after.acknowledged->failures >= 0);
+  RR_ASSERT(!after.acknowledged || after.acknowledged->failures >= kEpoch);
   for (const auto mark : {&store::Marks::schedule, &store::Marks::paused}) {
     RR_ASSERT((after.*mark).has_value() == (before.*mark).has_value());
     if (!(after.*mark)) continue;
-    RR_ASSERT((after.*mark)->first_time >= 0 && (after.*mark)->time >= 0);
+    RR_ASSERT((after.*mark)->first_time >= kEpoch && (after.*mark)->time >= kEpoch);
     RR_ASSERT(fields_of((after.*mark)->details) == fields_of((before.*mark)->details));
   }
 }

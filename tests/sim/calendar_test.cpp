@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/wall_time.h"
 #include "schedule/cron.h"
 #include "schedule/occurrence.h"
 #include "sim/run_until.h"
@@ -102,9 +103,9 @@ class ScheduledFleet {
 
   /// Derives the command as cli::resolve_occurrence() does.
   void invoke(std::int64_t time) {
-    const std::int64_t now = kNewYearUnix + time;
+    const WallTime now = from_unix(kNewYearUnix + time);
     const schedule::Occurrence current = schedule::current_occurrence(cron_, zone_, now);
-    Command command{.wait = std::min(wait, Duration::seconds(current.next_due - now)),
+    Command command{.wait = std::min(wait, to_duration(current.next_due - now)),
                     .job = {},
                     .occurrence = current.id,
                     .max_starts = 1};
@@ -116,7 +117,7 @@ class ScheduledFleet {
 
     const auto next = std::ranges::upper_bound(due, time + kEarlyTolerance);
     REQUIRE(next != due.end());
-    CHECK(current.next_due == kNewYearUnix + *next);
+    CHECK(to_unix(current.next_due) == kNewYearUnix + *next);
     expected_[(*idle)->run_id()] = static_cast<std::size_t>(next - due.begin() - 1);
   }
 

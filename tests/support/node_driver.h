@@ -14,6 +14,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/wall_time.h"
 #include "client/lease_client.h"
 #include "os/event_loop.h"
 #include "support/wait.h"
@@ -80,7 +81,9 @@ inline const std::string kOtherRun = "ffeeddccbbaa99887766554433221100";
 
 /// The text stored by attempt `attempt` of run `run_id`.
 inline std::string token_text(std::uint32_t attempt, const std::string& run_id = kRunId) {
-  return store::make_token(run_id, core::Attempt(attempt), {"host-a", 4242, 1'700'000'000}).get();
+  return store::make_token(run_id, core::Attempt(attempt),
+                           {"host-a", 4242, from_unix(1'700'000'000)})
+      .get();
 }
 
 class NodeDriver {

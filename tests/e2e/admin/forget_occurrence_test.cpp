@@ -15,6 +15,7 @@
 #include "support/quorum.h"
 #include "support/sentinel_group.h"
 #include "support/terminal.h"
+#include "support/wall_time.h"
 
 TEST_SUITE_BEGIN("forget_occurrence");
 
@@ -45,7 +46,7 @@ void record(RedisServer& server, State state, std::uint32_t attempt = 1) {
   run.slots = {kLock};
   run.run_id = std::string(32, 'a');
   run.token = [&run](core::Attempt number) {
-    return store::make_token(run.run_id, number, {"web1", 1, 1'700'000'000});
+    return store::make_token(run.run_id, number, {"web1", 1, from_unix(1'700'000'000)});
   };
   run.occurrence = "x";
   store::Request request;

@@ -18,6 +18,7 @@
 #include "support/requirements.h"
 #include "support/seed.h"
 #include "support/text.h"
+#include "support/wall_time.h"
 #include "unit/schedule/civil_time.h"
 
 namespace redlock::test::systemd_calendar {
@@ -154,14 +155,15 @@ Times own_times(const std::string& text, std::int64_t time, const std::string& d
       schedule::Timetable::parse(schedule::canonical_text(expression), zone, expression.dst_rule)
           .value();
   Times times;
+  WallTime at = from_unix(time);
   for (int i = 0; i < kIterations; ++i) {
     const schedule::Occurrence current =
-        schedule::current_occurrence(expression, offset, time - schedule::kLookAheadSeconds);
-    if (current.next_due - time > schedule::kMaxSearchSeconds) break;
-    CHECK(stored.first_after(time) == current.next_due);
-    if (i > 0) CHECK(stored.last_until(current.next_due - 1) == time);
-    time = current.next_due;
-    times.push_back(format_utc(time));
+        schedule::current_occurrence(expression, offset, at - schedule::kLookAhead);
+    if (current.next_due - at > schedule::kMaxSearch) break;
+    CHECK(stored.first_after(at) == current.next_due);
+    if (i > 0) CHECK(stored.last_until(current.next_due - Seconds(1)) == at);
+    at = current.next_due;
+    times.push_back(format_utc(to_unix(at)));
   }
   return times;
 }
@@ -170,7 +172,7 @@ Times own_times(const std::string& text, std::int64_t time, const std::string& d
 bool has_repeated_time(const Times& times, const std::string& zone) {
   const schedule::UtcOffset offset = schedule::shared_zone(zone).value();
   return std::ranges::any_of(times, [&offset](const std::string& time) {
-    return offset(parse_utc(time)) > offset(parse_utc(time) + 3600);
+    return offset(from_unix(parse_utc(time))) > offset(from_unix(parse_utc(time) + 3600));
   });
 }
 

@@ -13,6 +13,7 @@
 #include "store/token.h"
 #include "support/phrases.h"
 #include "support/quorum.h"
+#include "support/wall_time.h"
 
 TEST_SUITE_BEGIN("archive");
 
@@ -43,7 +44,7 @@ void record_success(RedisServer& server, const std::string& id, std::int64_t sin
   const core::Start start{.run = std::string(32, 'a'),
                           .attempt = core::Attempt(1),
                           .state = core::Start::State::succeeded};
-  record_start(server, id, start, {"web1", 1, since});
+  record_start(server, id, start, {"web1", 1, from_unix(since)});
 }
 
 /// The first `count` numbers that share the archive of "0".
@@ -129,7 +130,7 @@ TEST_CASE("the stored size is within the bound in src/store/README.md") {
   constexpr std::size_t kBytesPerStart = 80;
   constexpr std::size_t kMaxStarts = 109;
   // Every number has its greatest length.
-  const store::Holder holder{"web-eu-007", 4'194'304, 1'893'983'400};
+  const store::Holder holder{"web-eu-007", 4'194'304, from_unix(1'893'983'400)};
   RedisServer server;
   int runs = 0;
   const auto add_starts = [&](const std::string& id, int count, core::Start::State state) {
@@ -143,8 +144,8 @@ TEST_CASE("the stored size is within the bound in src/store/README.md") {
                    holder,
                    {.schedule = "* * * * *",
                     .zone = "UTC",
-                    .due = 1'893'983'400,
-                    .next_due = 1'893'983'460});
+                    .due = from_unix(1'893'983'400),
+                    .next_due = from_unix(1'893'983'460)});
     }
   };
   const auto size_of = [&server](const std::string& key) { return server.get(key).value().size(); };

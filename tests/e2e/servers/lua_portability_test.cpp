@@ -10,6 +10,7 @@
 #include "e2e/once_job.h"
 #include "store/lease_scripts.h"
 #include "support/script_host.h"
+#include "support/wall_time.h"
 
 TEST_SUITE_BEGIN("portable_scripts");
 
@@ -182,7 +183,7 @@ void use_split_release(Fleet& fleet) {
   run.slots = {run.key};
   run.run_id = std::string(32, 'a');
   run.token = [&run](core::Attempt attempt) {
-    return store::make_token(run.run_id, attempt, {"host", 1, 1'700'000'000});
+    return store::make_token(run.run_id, attempt, {"host", 1, from_unix(1'700'000'000)});
   };
   run.occurrence = "a";
   store::Request request;

@@ -16,6 +16,7 @@
 #include "support/redis_server.h"
 #include "support/seed.h"
 #include "support/test_size.h"
+#include "support/wall_time.h"
 
 TEST_SUITE_BEGIN("e2e.stored_job");
 
@@ -63,17 +64,19 @@ redis::Reply convert(const Reply& reply) {
 std::string describe(const store::Marks& marks) {
   std::string text;
   for (const std::optional<store::RefusedRun>& run : {marks.schedule, marks.paused}) {
-    text += run ? fmt::format("\nrefused {} {} {}", run->first_time, run->time,
+    text += run ? fmt::format("\nrefused {} {} {}", to_unix(run->first_time), to_unix(run->time),
                               store::format_schedule(run->details))
                 : "\nnot refused";
   }
   if (marks.pauses) {
-    text += fmt::format("\npauses {} {}", marks.pauses->time, marks.pauses->unknown_until);
+    text += fmt::format("\npauses {} {}", to_unix(marks.pauses->time),
+                        to_unix(marks.pauses->unknown_until));
     for (const auto& [begin, end] : marks.pauses->periods)
-      text += fmt::format(" {}-{}", begin, end);
+      text += fmt::format(" {}-{}", to_unix(begin), to_unix(end));
   }
   if (const std::optional<store::Acknowledgement>& acknowledged = marks.acknowledged)
-    text += fmt::format("\nacknowledged {} {}", acknowledged->failures, acknowledged->misses);
+    text += fmt::format("\nacknowledged {} {}", to_unix(acknowledged->failures),
+                        to_unix(acknowledged->misses));
   return text;
 }
 
@@ -85,9 +88,10 @@ std::string describe(const job::JobCopy& copy) {
                                  copy.locks.at(0).fence, history.fence, seconds(history.age),
                                  seconds(history.success_age), history.is_full);
   if (copy.pause)
-    text += fmt::format("\npause {} {}", copy.pause->origin.since, seconds(copy.pause->remaining));
+    text += fmt::format("\npause {} {}", to_unix(copy.pause->origin.since),
+                        seconds(copy.pause->remaining));
   for (const store::HistoryEntry& run : history.runs) {
-    text += fmt::format("\nrun {} {} {} {} {}", run.id, run.origin.since, seconds(run.age),
+    text += fmt::format("\nrun {} {} {} {} {}", run.id, to_unix(run.origin.since), seconds(run.age),
                         seconds(run.took), run.state_name());
   }
   for (const core::Start& start : copy.starts) text += "\n" + store::format_start(start);
@@ -159,7 +163,8 @@ class Sequence {
     lease.wall_ms = [&run](core::Attempt) { return (run.start + run.skew) * 1000; };
     lease.occurrence = run.occurrence;
     lease.details = run.details;
-    if (request.end && !run.details.schedule.empty()) lease.details.clock_offset = run.skew;
+    if (request.end && !run.details.schedule.empty())
+      lease.details.clock_offset = Seconds(run.skew);
     request.attempt = core::Attempt(1);
     if (!run.occurrence.empty()) {
       request.start = {.attempt = request.attempt, .state = state, .result = "failure", .value = 1};
@@ -183,7 +188,7 @@ class Sequence {
     if (run.is_old || pick(8) == 0 || (always_fails_ && run_count_ > 250)) return run;
     const Time due = std::stoll(run.occurrence);
     run.details = {pick(8) == 0 ? "0 * * * *" : "0 2 * * *", pick(8) == 0 ? "Asia/Tokyo" : "UTC",
-                   due, due + kDay};
+                   from_unix(due), from_unix(due + kDay)};
     return run;
   }
 
@@ -223,32 +228,34 @@ class Sequence {
   /// The pauses of two globs never end together, because the model does not order those.
   void pause() {
     store::GlobPause pause;
-    pause.origin = {.host = "host", .pid = 1, .since = now_};
+    pause.origin = {.host = "host", .pid = 1, .since = from_unix(now_)};
     pause.glob = pick_glob();
     Time end = now_ + 1 + pick(60);
     while (!pause_ends_.insert(end).second) ++end;
     pause.remaining = Duration::seconds(end - now_);
-    if (model_.pause_end() != store::kEndless && pick(5) == 0) {
-      end = store::kEndless;
+    if (model_.pause_end() != kEndless && pick(5) == 0) {
+      end = kEndless;
       pause.remaining = Duration::infinite();
     }
-    evaluate(store::pause_command(store::pause_key(key_), pause, now_ * 1000));
+    evaluate(store::pause_command(store::pause_key(key_), pause, from_unix(now_)));
     model_.pause(pause.glob, now_, end);
   }
 
   void resume() {
     const std::string glob = pick_glob();
     const store::PauseReply reply = store::parse_pause_reply(
-        evaluate(store::resume_command(store::pause_key(key_), glob, now_ * 1000)));
+        evaluate(store::resume_command(store::pause_key(key_), glob, from_unix(now_))));
     REQUIRE(model_.resume(glob, now_) == (reply.code == store::scripts::Code::ok));
     if (reply.code == store::scripts::Code::ok) covered.insert("resumed");
   }
 
   void set_mark() {
-    const store::PauseLog log{.time = now_, .periods = {{now_ - pick(2), now_ + pick(2)}}};
-    const redis::Command command = pick(2) == 0
-                                       ? store::pause_log_command(key_, log, now_)
-                                       : store::acknowledge_command(key_, {now_ - pick(2), now_});
+    const WallTime now = from_unix(now_);
+    const store::PauseLog log{.time = now,
+                              .periods = {{now - Seconds(pick(2)), now + Seconds(pick(2))}}};
+    const redis::Command command =
+        pick(2) == 0 ? store::pause_log_command(key_, log, now)
+                     : store::acknowledge_command(key_, {now - Seconds(pick(2)), now});
     evaluate(command);
     model_.set_mark(command, now_);
   }

@@ -23,6 +23,7 @@
 #include "store/occurrences.h"
 #include "store/pause.h"
 #include "support/redis_server.h"
+#include "support/wall_time.h"
 
 TEST_SUITE_BEGIN("e2e.redis_model");
 
@@ -83,9 +84,9 @@ std::string run_id_of(std::uint64_t run) {
 /// The value that a real server stores for `key`.
 std::string stored_value(const sim::Key& key) {
   if (key.run == sim::kForeignClient) return "another client";
-  if (key.run == sim::kPause) return "paused by " + store::format_origin({"host", 1, 1});
+  if (key.run == sim::kPause) return "paused by " + store::format_origin({"host", 1, from_unix(1)});
   if (key.attempt == core::Attempt()) return run_id_of(key.run) + ".0";
-  return store::make_token(run_id_of(key.run), key.attempt, {"host", 1, 1}).get() +
+  return store::make_token(run_id_of(key.run), key.attempt, {"host", 1, from_unix(1)}).get() +
          (key.finished ? "+" : "");
 }
 
@@ -515,7 +516,8 @@ class Sequence {
     transcript += fmt::format("pause for {} ms\n", duration.ms());
     node_.pause_job(duration);
     for (const std::string& key : {store::pause_key(identity_.key), identity_.key.get()})
-      evaluate(store::pause_command(key, {{{.host = "host", .pid = 1, .since = 1}, duration}}));
+      evaluate(store::pause_command(
+          key, {{{.host = "host", .pid = 1, .since = from_unix(1)}, duration}}));
   }
 
   void resume_job() {
@@ -537,12 +539,13 @@ class Sequence {
                                .cause = pick(2) == 0 ? "skipped" : "other",
                                .subject = id,
                                .host = "host",
-                               .time = 1};
-    const redis::Reply reply = evaluate(store::notice_command({.key = identity_.key,
-                                                               .notice = notice,
-                                                               .candidate = {60, run_id_of(run)},
-                                                               .occurrence = id,
-                                                               .holder = run_id_of(holder)}));
+                               .time = from_unix(1)};
+    const redis::Reply reply =
+        evaluate(store::notice_command({.key = identity_.key,
+                                        .notice = notice,
+                                        .candidate = {from_unix(60), run_id_of(run)},
+                                        .occurrence = id,
+                                        .holder = run_id_of(holder)}));
     const sim::Notice modelled{sim::run_name(run), notice.cause, id, sim::run_name(holder)};
     REQUIRE(normalize(node_.add_notice(modelled, id)) == store::parse_reporter(reply).value().run);
     node_.history().record_unknown(sim::run_name(holder));

@@ -6,6 +6,7 @@
 
 #include "cli/settings.h"
 #include "support/text.h"
+#include "support/wall_time.h"
 #include "unit/cli/option_driver.h"
 
 TEST_SUITE_BEGIN("cli_occurrence");
@@ -75,8 +76,8 @@ TEST_CASE("the zone of a calendar expression overrides the environment") {
   for (const auto& [text, due] : {std::pair("daily America/Lima", 5), {"daily", 15}}) {
     Settings settings;
     settings.schedule = text;
-    resolve_occurrence(settings, fake_getenv, 86'400'000);
-    CHECK(settings.lock.occurrence.details.due == due * 3600);
+    resolve_occurrence(settings, fake_getenv, from_unix(86'400));
+    CHECK(settings.lock.occurrence.details.due == from_unix(due * 3600));
     CHECK(settings.lock.occurrence.details.zone == (due == 5 ? "America/Lima" : "Asia/Tokyo"));
   }
 }

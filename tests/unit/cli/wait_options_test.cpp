@@ -11,6 +11,7 @@
 #include "base/duration.h"
 #include "cli/settings.h"
 #include "support/lease_driver.h"
+#include "support/wall_time.h"
 #include "unit/cli/option_driver.h"
 
 TEST_SUITE_BEGIN("cli_wait_options");
@@ -48,8 +49,8 @@ struct CommandLine {
     settings.lock.on_error = on_error;
     settings.servers.is_default = has_default_server;
     const std::int64_t now_ms = 86'400'000 + delay.ms();
-    resolve_occurrence(settings, fake_getenv, now_ms);
-    return wait_limits(settings, now_ms);
+    resolve_occurrence(settings, fake_getenv, whole_seconds(from_unix_ms(now_ms)));
+    return wait_limits(settings, from_unix_ms(now_ms));
   }
 
   std::string text() const {

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "job/job_state.h"
+#include "support/wall_time.h"
 #include "unit/job/nightly_job.h"
 
 TEST_SUITE_BEGIN("job.due_time");
@@ -22,7 +23,7 @@ TEST_CASE("a job that stops is ok, then late, and missed after the tolerance") {
   CHECK(job.overdue(night(1) + kTolerance + 1) == Answer::yes);
   CHECK(job.state(night(1) + kTolerance + 1) == "missed");
   CHECK(job.due(night(9)) == night(1));
-  CHECK(job.at(night(9)).schedule->next == night(10));
+  CHECK(job.at(night(9)).schedule->next == from_unix(night(10)));
 }
 
 TEST_CASE("a job without a schedule is neither overdue nor behind") {
@@ -101,8 +102,8 @@ TEST_CASE("a yearly job is monitored after its history has expired") {
   job.succeed(night(0));
   const Job summer = job.at(night(180));
   CHECK(summer.history.runs.empty());
-  CHECK(summer.last_success() == night(0) + kMinute);
-  CHECK(summer.last_run()->started == night(0));
+  CHECK(summer.last_success() == from_unix(night(0) + kMinute));
+  CHECK(summer.last_run()->started == from_unix(night(0)));
   CHECK(job.state(night(180)) == "ok");
   CHECK(job.state(night(365) + kHour) == "missed");
   job.fail(night(365) + kHour);
@@ -319,7 +320,8 @@ TEST_CASE("a start on a server that has missed the success does not make its tim
   const Time now = night(1) + (2 * kHour);
   const JobCopy copy = current.server.read(now);
   for (const JobCopy& third : {copy, test::failed_copy()})
-    CHECK(test::merged({copy, stale.server.read(now), third}, {}, now).schedule->due == night(2));
+    CHECK(test::merged({copy, stale.server.read(now), third}, {}, now).schedule->due ==
+          from_unix(night(2)));
 }
 
 TEST_CASE("a failure after a success is uncertain if an unrecorded run has followed it") {
@@ -336,7 +338,7 @@ TEST_CASE("a pause excuses the times until its end") {
   Nightly job = healthy();
   job.pause(night(0) + kHour, night(3) + kHour);
   CHECK(job.state(night(3)) == "paused");
-  CHECK(job.at(night(1)).schedule->next == night(4));
+  CHECK(job.at(night(1)).schedule->next == from_unix(night(4)));
   CHECK(job.due(night(9)) == night(4));
   job.resume(night(1) + kHour);
   CHECK(job.due(night(9)) == night(2));
@@ -381,12 +383,12 @@ TEST_CASE("later pauses keep the time that an earlier one has skipped") {
 
 TEST_CASE("of the marks of several servers, that of --resume applies") {
   Nightly job = healthy();
-  job.pause(night(0) + kHour, store::kEndless);
+  job.pause(night(0) + kHour, test::kEndless);
   const JobCopy stale = job.server.read(night(5));
   job.resume(night(2) + kHour);
   const JobCopy current = job.server.read(night(5));
-  CHECK(test::merged({stale, current, current}, {}, night(5)).schedule->due == night(3));
-  CHECK(test::merged({current, current, stale}, {}, night(5)).schedule->due == night(3));
+  CHECK(test::merged({stale, current, current}, {}, night(5)).schedule->due == from_unix(night(3)));
+  CHECK(test::merged({current, current, stale}, {}, night(5)).schedule->due == from_unix(night(3)));
 }
 
 TEST_CASE("a pause by version 1.1.0 excuses all times until its end") {
@@ -430,7 +432,7 @@ TEST_CASE("version 1.1.0 reads the end of the pause, unless the job is behind") 
   // The first field of the mark's value.
   const auto excused = [&job](const test::PauseCommand& command, Duration remaining) {
     const std::vector<redis::Command> marks =
-        command.target(job.at(command.now)).mark_commands(command.now * 1000, remaining);
+        command.target(job.at(command.now)).mark_commands(from_unix(command.now), remaining);
     const std::string& value = marks.at(0).back();
     return value.substr(0, value.find(' '));
   };
@@ -438,10 +440,10 @@ TEST_CASE("version 1.1.0 reads the end of the pause, unless the job is behind") 
   const Time behind = night(1) + kHour;
   const Duration day = Duration::seconds(kDay);
   CHECK(excused({"*", before, before + kDay}, day) == std::to_string(before + kDay));
-  CHECK(excused({"*", before, store::kEndless}, Duration::infinite()) == "inf");
+  CHECK(excused({"*", before, test::kEndless}, Duration::infinite()) == "inf");
   CHECK(excused({"*", behind, behind + kDay}, day) == std::to_string(night(1) - 1));
   CHECK(excused({"", behind, behind + kDay}, day) == std::to_string(behind + kDay));
-  job.pause(before, store::kEndless);
+  job.pause(before, test::kEndless);
   CHECK(excused({"*", behind}, Duration()) == std::to_string(behind));
 }
 
@@ -519,10 +521,11 @@ TEST_CASE("an acknowledgement applies only if a quorum has it, and it is not in 
   const JobCopy without = job.server.read(now);
   job.pause_by_name(night(1) + kHour, night(1) + kHour + 1);
   const JobCopy with = job.server.read(now);
-  job.server.set_mark(store::acknowledge_command(with.key, {night(9), night(9)}), now);
+  job.server.set_mark(
+      store::acknowledge_command(with.key, {from_unix(night(9)), from_unix(night(9))}), now);
   const JobCopy future = job.server.read(now);
   const auto due = [&](const JobCopies& copies) {
-    return test::merged(copies, {}, now).schedule.value().due;
+    return to_unix(test::merged(copies, {}, now).schedule.value().due);
   };
   CHECK(due({with, with, without}) == night(2));
   CHECK(due({with, without, without}) == night(1));
@@ -550,7 +553,7 @@ TEST_CASE("a pause that only a minority has stored covers nothing") {
   const JobCopy with = paused.server.read(night(1) + (2 * kHour));
   const JobCopy without = healthy().server.read(night(1) + (2 * kHour));
   const auto due = [](const JobCopies& copies) {
-    return test::merged(copies, {}, night(1) + (2 * kHour)).schedule.value().due;
+    return to_unix(test::merged(copies, {}, night(1) + (2 * kHour)).schedule.value().due);
   };
   CHECK(due({with, without, without}) == night(1));
   CHECK(due({with, with, without}) == night(2));
@@ -559,14 +562,14 @@ TEST_CASE("a pause that only a minority has stored covers nothing") {
 
 TEST_CASE("a server that has missed --resume excuses nothing, also while another is down") {
   Nightly stale = healthy();
-  stale.pause(night(0) + kHour, store::kEndless);
+  stale.pause(night(0) + kHour, test::kEndless);
   Nightly resumed = stale;
   resumed.resume(night(0) + (2 * kHour));
   stale.refuse(night(2));
   const Time now = night(2) + kHour;
   const Job job = test::merged(
       {stale.server.read(now), test::failed_copy(), resumed.server.read(now)}, {}, now);
-  CHECK(job.schedule->due == night(1));
+  CHECK(job.schedule->due == from_unix(night(1)));
   CHECK(is_overdue(job, kDefaultTolerance) == Answer::unknown);
 }
 
@@ -580,7 +583,8 @@ TEST_CASE("a start that is cancelled on a server without the pause does not make
   stale.server.cancel(run);
   const Time now = night(1) + (2 * kHour);
   const JobCopy with = paused.server.read(now);
-  CHECK(test::merged({with, with, stale.server.read(now)}, {}, now).schedule->due == night(2));
+  CHECK(test::merged({with, with, stale.server.read(now)}, {}, now).schedule->due ==
+        from_unix(night(2)));
 }
 
 TEST_CASE("a job is behind from its due time on, even during a pause") {
@@ -688,8 +692,10 @@ TEST_CASE("a host with a wrong clock does not move the due time") {
 
 TEST_CASE("marks from the future are ignored") {
   Nightly job = healthy();
-  const store::PauseLog future{.time = night(30), .periods = {{night(0), night(31)}}};
-  job.server.set_mark(store::pause_log_command(LockKey("job"), future, night(31)), night(1));
+  const store::PauseLog future{.time = from_unix(night(30)),
+                               .periods = {{from_unix(night(0)), from_unix(night(31))}}};
+  job.server.set_mark(store::pause_log_command(LockKey("job"), future, from_unix(night(31))),
+                      night(1));
   job.pause_without_mark(night(1) - 1, night(1) + 1);
   job.skew = 30 * kDay;
   job.expression = "0 2 1 * *";

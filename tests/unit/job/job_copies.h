@@ -5,6 +5,7 @@
 #include <string>
 
 #include "job/merge.h"
+#include "support/wall_time.h"
 
 namespace redlock::test {
 
@@ -31,7 +32,7 @@ inline store::LockStatus key_with(const std::string& token) {
 
 inline job::Job merged(const job::JobCopies& copies, const config::Config& config = {},
                        std::int64_t now = kMergeTime) {
-  return job::merge(config, "job", copies, {.boot = {}, .seconds = now});
+  return job::merge(config, "job", copies, {.boot = {}, .wall = from_unix(now)});
 }
 
 }  // namespace redlock::test

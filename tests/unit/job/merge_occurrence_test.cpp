@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "inspect/job_text.h"
+#include "support/wall_time.h"
 #include "unit/job/job_copies.h"
 
 TEST_SUITE_BEGIN("job.merge_occurrence");
@@ -91,7 +92,7 @@ TEST_CASE("the history orders the starts, not the clocks of their hosts") {
   // Run 9 was the first, on a host whose clock is ahead. The last server has missed run 2.
   const auto entry = [](char run, std::int64_t minutes_ago) {
     return store::HistoryEntry{.id = std::string(store::kIdDigits, run),
-                               .origin = {.host = "h", .since = run - '0'},
+                               .origin = {.host = "h", .since = from_unix(run - '0')},
                                .age = Duration::seconds(60 * minutes_ago),
                                .took = Duration(),
                                .state = store::RunState::failure};

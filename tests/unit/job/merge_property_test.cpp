@@ -11,6 +11,7 @@
 
 #include "support/seed.h"
 #include "support/test_size.h"
+#include "support/wall_time.h"
 #include "unit/job/job_copies.h"
 
 TEST_SUITE_BEGIN("job.merge_property");
@@ -100,7 +101,7 @@ class ServerModel {
       const TrueRun& run = entry.run;
       store::HistoryEntry& stored = copy.history.runs.emplace_back();
       stored = {.id = run.id,
-                .origin = {.host = "host", .since = run.host_time / kSecond},
+                .origin = {.host = "host", .since = from_unix(run.host_time / kSecond)},
                 .age = age(entry.at)};
       if (!entry.has_ended) continue;
       stored.took = Duration::milliseconds(run.end - run.start);

@@ -3,6 +3,7 @@
 #include <string>
 #include <vector>
 
+#include "support/wall_time.h"
 #include "unit/job/job_copies.h"
 
 TEST_SUITE_BEGIN("job.merge_runs");
@@ -21,7 +22,7 @@ store::HistoryEntry run_of(const std::string& id, std::int64_t began_ago,
                            std::optional<std::int64_t> took = {}) {
   store::HistoryEntry run;
   run.id = id;
-  run.origin = {.host = "host-" + id, .pid = 1, .since = kToday - began_ago};
+  run.origin = {.host = "host-" + id, .pid = 1, .since = from_unix(kToday - began_ago)};
   run.age = seconds(began_ago - took.value_or(0));
   if (took) run.took = seconds(*took);
   run.state = took ? store::RunState::success : store::RunState::running;
@@ -95,8 +96,8 @@ TEST_CASE("an attempt on a minority of servers is omitted, unless other servers 
 
 TEST_CASE("the start time is corrected for a wrong host clock, but not for a late record") {
   const auto started = [](store::HistoryEntry run, std::int64_t ahead) {
-    run.origin.since += ahead;
-    return history_of({record({run})}).runs[0].started;
+    run.origin.since += Seconds(ahead);
+    return to_unix(history_of({record({run})}).runs[0].started);
   };
   const store::HistoryEntry ended = run_of("aaaaaaaa", 60, 10);
   CHECK(started(ended, 2) == kToday - 58);
@@ -126,9 +127,9 @@ TEST_CASE("a holder without an entry is the latest run, even if its clock is beh
 TEST_CASE("a run whose result was recorded after an outage keeps its start time") {
   store::HistoryEntry run = run_of("aaaaaaaa", 300, 12);
   run.age = seconds(8);
-  CHECK(history_of({record({run})}).runs.at(0).started == kToday - 300);
-  run.origin.since = kToday - 3600;
-  CHECK(history_of({record({run})}).runs.at(0).started == kToday - 20);
+  CHECK(history_of({record({run})}).runs.at(0).started == from_unix(kToday - 300));
+  run.origin.since = from_unix(kToday - 3600);
+  CHECK(history_of({record({run})}).runs.at(0).started == from_unix(kToday - 20));
 }
 
 TEST_CASE("an evicted success needs a quorum, and is unknown if a failed server could decide") {
@@ -153,7 +154,7 @@ TEST_CASE("a run that full histories lack is shown if the clock of its host conf
   store::HistoryEntry run = run_of("bbbbbbbb", 20, 10);
   CHECK(shown(history_of({record({run}), stale})) == "bbbbbbbb success;aaaaaaaa success;");
   // Either the host's clock is behind, or the server has recorded an evicted run late.
-  run.origin.since -= 7200;
+  run.origin.since -= Seconds(7200);
   CHECK(shown(history_of({record({run}), stale, stale})) == "aaaaaaaa success;");
   CHECK(history_of({record({run}), stale, test::failed_copy()}).has_succeeded(seconds(60)) ==
         Answer::unknown);
@@ -191,7 +192,7 @@ TEST_CASE("an unrecorded run is inferred from its lock or its fencing token") {
   SUBCASE("afterwards") {
     const auto job = history_of({record({before}, free_lock(counter), counter - 9)});
     CHECK(shown(job) == " unrecorded;aaaaaaaa success;");
-    CHECK(job.runs[0].started == kToday - 60);
+    CHECK(job.runs[0].started == from_unix(kToday - 60));
     CHECK(job.runs[0].origin.host.empty());
   }
   SUBCASE("not if the token belongs to a recorded run") {
@@ -205,7 +206,7 @@ TEST_CASE("an unrecorded run is inferred from its lock or its fencing token") {
   }
   SUBCASE("not from a contender's token, if the clock of the run's host is slightly behind") {
     store::HistoryEntry run = run_of("bbbbbbbb", 60, 10);
-    run.origin.since -= 30;
+    run.origin.since -= Seconds(30);
     // Only the failed server has recorded the contender's token.
     JobCopy copy = record({run, before}, free_lock(counter + 300), counter - 30'000);
     CHECK(shown(history_of({copy, copy, test::failed_copy()})) ==

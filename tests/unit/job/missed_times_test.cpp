@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "job/missed_times.h"
+#include "support/wall_time.h"
 #include "unit/job/nightly_job.h"
 
 TEST_SUITE_BEGIN("job.missed_times");
@@ -48,8 +49,8 @@ TEST_CASE("missed times are listed after the history has expired, and counted up
   job.succeed(night(0), 1);
   const std::vector<MissedTimes> gaps = missed_times(job.at(night(100)), Duration());
   REQUIRE(gaps.size() == 1);
-  CHECK(gaps[0].first == night(0) + kMinute);
-  CHECK(gaps[0].last == night(100) - kMinute);
+  CHECK(gaps[0].first == from_unix(night(0) + kMinute));
+  CHECK(gaps[0].last == from_unix(night(100) - kMinute));
   CHECK(gaps[0].count == kMaxMissedCount);
 }
 

@@ -11,6 +11,7 @@
 #include "schedule/canonical_text.h"
 #include "schedule/cron.h"
 #include "schedule/occurrence.h"
+#include "support/wall_time.h"
 #include "unit/job/stored_job.h"
 #include "unit/job/stored_pause.h"
 
@@ -71,8 +72,8 @@ class Nightly {
 
   StoredRun run_at(Time start, Time took, RunState result = RunState::success) {
     const schedule::Expression cron = schedule::parse_cron(expression).value();
-    const schedule::Occurrence occurrence =
-        schedule::current_occurrence(cron, schedule::shared_zone(zone).value(), start + skew);
+    const schedule::Occurrence occurrence = schedule::current_occurrence(
+        cron, schedule::shared_zone(zone).value(), from_unix(start + skew));
     StoredRun run = manual_run(start, took);
     run.occurrence = occurrence.id;
     run.result = result;
@@ -90,7 +91,7 @@ class Nightly {
   }
 
   Job at(Time now) const { return test::merged({server.read(now)}, {}, now); }
-  Time due(Time now) const { return at(now).schedule.value().due; }
+  Time due(Time now) const { return to_unix(at(now).schedule.value().due); }
   Answer overdue(Time now) const { return is_overdue(at(now), kDefaultTolerance); }
   std::string state(Time now) const { return name_of(state_of(at(now), kDefaultTolerance)); }
 
@@ -109,8 +110,8 @@ inline Nightly healthy() {
 inline std::string gaps_of(const Nightly& job, Time now) {
   std::string text;
   for (const MissedTimes& gap : missed_times(job.at(now), kDefaultTolerance)) {
-    const std::string range = fmt::format("{}-{}:{}", (gap.first - night(0)) / kDay,
-                                          (gap.last - night(0)) / kDay, gap.count);
+    const std::string range = fmt::format("{}-{}:{}", (to_unix(gap.first) - night(0)) / kDay,
+                                          (to_unix(gap.last) - night(0)) / kDay, gap.count);
     text += gap.is_paused ? "(" + range + ") " : range + " ";
   }
   return text;

@@ -35,6 +35,7 @@
 #include "schedule/occurrence.h"
 #include "support/seed.h"
 #include "support/test_size.h"
+#include "support/wall_time.h"
 #include "unit/job/cron_times.h"
 #include "unit/job/due_rules.h"
 #include "unit/job/stored_job.h"
@@ -153,13 +154,16 @@ class Plan {
 
   /// Applies --schedule to `run`, as the program does.
   void add_schedule(StoredRun& run) {
-    const Time ahead = run.start + run.skew + schedule::kLookAheadSeconds;
+    const WallTime now = from_unix(run.start + run.skew);
+    const WallTime ahead = now + schedule::kLookAhead;
     if (ahead < last_.due || ahead >= last_.next_due)
-      last_ = schedule::current_occurrence(cron_, zone_, run.start + run.skew);
+      last_ = schedule::current_occurrence(cron_, zone_, now);
     run.occurrence = last_.id;
     run.details = {text_, zone_name_, last_.due, last_.next_due};
   }
-  bool has_transition(Time from, Time until) const { return zone_(from) != zone_(until); }
+  bool has_transition(Time from, Time until) const {
+    return zone_(from_unix(from)) != zone_(from_unix(until));
+  }
 
   /// When cron starts the job.
   test::CronTimes times;
@@ -295,7 +299,7 @@ class World {
     const Time time = plan().times.last_until(now_ + kMaxSkew);
     // Cron does not start a job with a wildcard for the times that a transition skips. A late start
     // would belong to them, and so to no scheduled time.
-    if (run.details.due != time && plan().has_transition(time, now_ + kMaxSkew)) return;
+    if (run.details.due != from_unix(time) && plan().has_transition(time, now_ + kMaxSkew)) return;
     run.is_old = host.is_old;
     if (host.is_old) run.details = {};
     const bool has_started = start(std::move(run), host);
@@ -423,7 +427,7 @@ class World {
       pause_version_ = Version::current;
       // A pause without a mark that closely follows another looks like a wrong clock.
       const bool follows_pause =
-          !truth_.pauses.empty() && now_ <= truth_.pauses.rbegin()->second + kMaxEarlySeconds;
+          !truth_.pauses.empty() && now_ <= truth_.pauses.rbegin()->second + kMaxEarly.count();
       if (has_old_hosts_ && glob == 0 && !follows_pause && dice_.one_in(2))
         pause_version_ = running_ || dice_.one_in(2) ? Version::v1_0_0 : Version::v1_1_0;
     } else if (pause_version_ != Version::current) {
@@ -431,7 +435,7 @@ class World {
     }
     if (dice_.one_in(3)) span = kMinute * dice_.between(1, 30);
     const bool is_endless = dice_.one_in(6);
-    change_pause({kGlobs.at(glob), now_, is_endless ? store::kEndless : now_ + span});
+    change_pause({kGlobs.at(glob), now_, is_endless ? test::kEndless : now_ + span});
     // Some of these find that the pause has expired, and then end that of another pattern.
     if (is_endless || dice_.one_in(2))
       add(now_ + (kMinute * dice_.between(0, span * 5 / 4 / kMinute)), Step::resume, glob);
@@ -456,7 +460,7 @@ class World {
                      servers_.front().pause_left(now_).ms() / 1000));
     if (!was_paused) paused_since_ = now_;
     account_for_pause(command, has_record && pause_version_ != Version::v1_0_0);
-    if (servers_.front().pause_end() != store::kEndless) add(pause_end(), Step::check);
+    if (servers_.front().pause_end() != test::kEndless) add(pause_end(), Step::check);
   }
 
   // The oracles.
@@ -469,7 +473,7 @@ class World {
   /// An endless pause has lasted until now.
   Time pause_end() const {
     const Time end = servers_.front().pause_end();
-    return end == store::kEndless ? now_ : std::max(end, now_);
+    return end == test::kEndless ? now_ : std::max(end, now_);
   }
 
   /// Tells the oracles of a change of the pause. Without `has_mark`, case (c) or (d) applies.
@@ -516,7 +520,7 @@ class World {
 
   void account_for_expiry() {
     const StoredJob& server = servers_.front();
-    if (server.pause_end() == store::kEndless) {
+    if (server.pause_end() == test::kEndless) {
       truth_.pauses[paused_since_] = most_lenient_.pauses[paused_since_] = now_;
       if (is_pause_marked_) strictest_.pauses[paused_since_] = now_;
     }
@@ -558,7 +562,7 @@ class World {
     const Time expected = truth_.due();
     const Time earliest = std::min(expected, strictest_.due());
     const Time latest = std::max(expected, most_lenient_.due());
-    const Time due = job.schedule->due;
+    const Time due = to_unix(job.schedule->due);
     const bool is_alarm = due + kTolerance < now_;
     const char* const activity = is_paused() ? "paused" : (running_ ? "running" : "idle");
     ++tally_[fmt::format("{}, {}", activity, is_alarm ? "overdue" : "not overdue")];
@@ -594,9 +598,9 @@ class World {
     bool is_latest_skipped = false;
     for (const MissedTimes& gap : missed_times(job, kDefaultTolerance)) {
       ++tally_[gap.is_paused ? "listed as skipped" : "listed as missed"];
-      if (gap.is_paused && gap.last == latest) is_latest_skipped = true;
+      if (gap.is_paused && to_unix(gap.last) == latest) is_latest_skipped = true;
       Time count = 0;
-      for (Time time = times.first_after(gap.first - 1); time <= gap.last;
+      for (Time time = times.first_after(to_unix(gap.first) - 1); time <= to_unix(gap.last);
            time = times.first_after(time)) {
         ++count;
         if (time < checked_from) continue;
@@ -607,7 +611,8 @@ class World {
         return fmt::format("{} is listed as {}{}", test::format_utc(time),
                            gap.is_paused ? "skipped" : "missed", is_right ? ", but was run" : "");
       }
-      if (count != gap.count) return "wrong count of times from " + test::format_utc(gap.first);
+      if (count != gap.count)
+        return "wrong count of times from " + test::format_utc(to_unix(gap.first));
     }
     const Time unlisted_until =
         std::max({last_start_, truth_.last_success, truth_.first_time - 1, last_old_pause_});

@@ -15,9 +15,13 @@
 #include <string>
 #include <vector>
 
+#include "support/wall_time.h"
 #include "unit/job/job_copies.h"
 
 namespace redlock::test {
+
+/// The end of a pause that lasts until --resume.
+inline constexpr std::int64_t kEndless = to_unix(kEndOfTime);
 
 struct StoredRun {
   std::uint32_t number = 0;
@@ -97,7 +101,7 @@ class StoredJob {
     set_mark(arguments[0], arguments[1], arguments[2], now);
   }
 
-  /// --pause until `end`, which may be store::kEndless. `glob` is empty for a pause by name.
+  /// --pause until `end`, which may be kEndless. `glob` is empty for a pause by name.
   void pause(const std::string& glob, std::int64_t now, std::int64_t end) {
     end_pauses(glob, now, /*ends_all_globs=*/false);
     pauses_[glob] = {now, end};
@@ -111,10 +115,10 @@ class StoredJob {
     return true;
   }
 
-  /// When the last pause ends or has ended; store::kEndless if only --resume ends it.
+  /// When the last pause ends or has ended; kEndless if only --resume ends it.
   std::int64_t pause_end() const { return pauses_.empty() ? 0 : last_pause().end; }
   Duration pause_left(std::int64_t now) const {
-    if (pause_end() == store::kEndless) return Duration::infinite();
+    if (pause_end() == kEndless) return Duration::infinite();
     return Duration::seconds(std::max<std::int64_t>(pause_end() - now, 0));
   }
   bool has_history(std::int64_t now) const { return now < history_.expiry; }
@@ -126,7 +130,7 @@ class StoredJob {
     copy.locks[0] = key_with(holder_ && now < holder_->end ? holder_->token() : "");
     copy.locks[0].fence = counter_;
     if (now < pause_end())
-      copy.pause = {{.host = "host", .since = last_pause().begin}, pause_left(now)};
+      copy.pause = {{.host = "host", .since = from_unix(last_pause().begin)}, pause_left(now)};
     if (has_history(now)) copy.history = read_history(now);
     if (!has_record(now)) return copy;
     store::OccurrenceRecord record{.marks = parsed_marks_};
@@ -154,7 +158,7 @@ class StoredJob {
     const core::Start& start() const {
       if (cached) return *cached;
       store::StartDetails details = run->details;
-      if (has_ended() && !details.schedule.empty()) details.clock_offset = run->skew;
+      if (has_ended() && !details.schedule.empty()) details.clock_offset = Seconds(run->skew);
       if (has_ended() && !run->is_old) details.took_ms = (run->end - run->start) * 1000;
       const char* name = state == State::running ? "running" : "cancelled";
       if (has_ended()) name = is_success() ? "success" : "failure:1";
@@ -186,7 +190,10 @@ class StoredJob {
     std::optional<std::int64_t> success = {};
     std::list<Entry> entries = {};
   };
-  using Period = store::PauseLog::Period;
+  struct Period {
+    std::int64_t begin = 0;
+    std::int64_t end = 0;
+  };
 
   /// Deletes the keys that have expired.
   void expire(std::int64_t now) {
@@ -289,7 +296,7 @@ class StoredJob {
       const StoredRun& run = *entry.run;
       store::HistoryEntry& stored = history.runs.emplace_back();
       stored = {.id = run.id(),
-                .origin = {.host = "host", .since = run.start + run.skew},
+                .origin = {.host = "host", .since = from_unix(run.start + run.skew)},
                 .age = Duration::seconds(now - (entry.has_ended() ? run.end : run.start))};
       if (!entry.has_ended()) continue;
       stored.took = Duration::seconds(run.end - run.start);

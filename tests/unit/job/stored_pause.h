@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "admin/pause.h"
+#include "support/wall_time.h"
 #include "unit/job/stored_job.h"
 
 namespace redlock::test {
@@ -13,7 +14,7 @@ namespace redlock::test {
 struct PauseCommand {
   /// Empty for the job's name.
   std::string glob = {};
-  /// In seconds since the epoch. `end` may be store::kEndless, and is 0 for --resume.
+  /// In seconds since the epoch. `end` may be kEndless, and is 0 for --resume.
   std::int64_t now = 0;
   std::int64_t end = 0;
 
@@ -24,7 +25,7 @@ struct PauseCommand {
     config::Config config;
     config.servers.urls.resize(job.server_count());
     admin::PauseChange change;
-    change.origin.since = now;
+    change.origin.since = from_unix(now);
     change.glob = glob;
     change.resumes = resumes();
     return {config, job, change};
@@ -39,7 +40,7 @@ struct PauseCommand {
 
   void execute(StoredJob& server, const admin::PauseTarget& target) const {
     if (!change_key(server)) return;
-    for (const redis::Command& mark : target.mark_commands(now * 1000, server.pause_left(now)))
+    for (const redis::Command& mark : target.mark_commands(from_unix(now), server.pause_left(now)))
       server.set_mark(mark, now);
   }
 
@@ -49,7 +50,7 @@ struct PauseCommand {
     if (!change_key(server)) return;
     const std::string time = std::to_string(now);
     const std::int64_t until = std::max(server.pause_end(), now);
-    const std::string excused = until == store::kEndless ? "inf" : std::to_string(until);
+    const std::string excused = until == kEndless ? "inf" : std::to_string(until);
     server.set_mark({"pause_end", time, excused + " " + time}, now);
     if (glob.empty() && !resumes()) server.set_mark({"acknowledged", time, time}, now);
   }

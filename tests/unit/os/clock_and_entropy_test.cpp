@@ -9,6 +9,7 @@
 #include "os/clock.h"
 #include "os/entropy.h"
 #include "support/wait.h"
+#include "support/wall_time.h"
 
 TEST_SUITE_BEGIN("os.clock_entropy");
 
@@ -29,7 +30,7 @@ TEST_CASE("boot_now reads CLOCK_BOOTTIME and is monotonic") {
 
 TEST_CASE("the wall clock counts milliseconds since 1970") {
   const std::int64_t before = std::int64_t{std::time(nullptr)} * 1000 - 1000;
-  const std::int64_t now = wall_ms();
+  const std::int64_t now = to_unix_ms(wall_now_ms());
   CHECK(now >= before);
   CHECK(now <= (std::int64_t{std::time(nullptr)} + 2) * 1000);
 }

@@ -10,6 +10,7 @@
 #include "schedule/occurrence.h"
 #include "schedule/syntax.h"
 #include "support/text.h"
+#include "support/wall_time.h"
 #include "unit/schedule/civil_time.h"
 
 namespace redlock::schedule::calendar_test {
@@ -25,13 +26,13 @@ ParsedSchedule parsed(const std::string& text) {
 
 Occurrence in_berlin(const std::string& text, const char* now) {
   return current_occurrence(parsed(text).expression, shared_zone("Europe/Berlin").value(),
-                            test::parse_utc(now));
+                            from_unix(test::parse_utc(now)));
 }
 
 /// Returns "ID until NEXT_DUE". `now` and NEXT_DUE are in UTC.
 std::string summary(const std::string& text, const char* now) {
   const Occurrence found = in_berlin(text, now);
-  return found.id + " until " + test::format_utc(found.next_due);
+  return found.id + " until " + test::format_utc(to_unix(found.next_due));
 }
 
 TEST_CASE("a calendar expression has the text and the IDs of the equivalent cron expression") {
@@ -96,8 +97,8 @@ TEST_CASE("as in systemd, a skipped time is not due, and a repeated time is due 
 
 TEST_CASE("the search ends if daylight saving time skips every match") {
   const Occurrence found = in_berlin("Sun *-03~7/1 02:30", "2200-01-01T00:00");
-  CHECK(found.next_due - test::parse_utc("2200-01-01T00:00") > kMaxSearchSeconds);
-  CHECK(test::parse_utc("2200-01-01T00:00") - found.due > kMaxSearchSeconds);
+  CHECK(found.next_due - from_unix(test::parse_utc("2200-01-01T00:00")) > kMaxSearch);
+  CHECK(from_unix(test::parse_utc("2200-01-01T00:00")) - found.due > kMaxSearch);
 }
 
 TEST_CASE("a calendar error names the part, the cause and the remedy") {

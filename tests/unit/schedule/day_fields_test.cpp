@@ -6,6 +6,7 @@
 
 #include "schedule/day_fields.h"
 #include "schedule/syntax.h"
+#include "support/wall_time.h"
 #include "unit/schedule/civil_time.h"
 
 namespace redlock::schedule::day_fields_test {
@@ -13,9 +14,9 @@ namespace {
 
 /// Returns "ID: PORTABLE_TEXT", or "". `time` is in UTC; 2027-01-09 is a Saturday.
 std::string found_at(const char* text, const char* time, std::int64_t seconds = 0) {
-  const UtcOffset utc = [](std::int64_t) { return std::int64_t{0}; };
+  const UtcOffset utc = [](WallTime) { return Seconds(0); };
   const std::optional<EitherDayTime> found = find_either_day_time(
-      parse_schedule(text).value().expression, utc, test::parse_utc(time) + seconds);
+      parse_schedule(text).value().expression, utc, from_unix(test::parse_utc(time) + seconds));
   return found ? found->id + ": " + found->portable_text : "";
 }
 
@@ -24,8 +25,8 @@ TEST_CASE("schedulers agree about an ordinary schedule, so no time zone is neede
        {"30 2 * * *", "0 9 * * 1-5", "0 0 1 * *", "0 0 1,15 * fri", "0 0 */2 * *", "0 0 * * */2",
         "0 6 ? * MON", "30 2 1-31/2 * 6", "Sat *-*-1/2 02:30"}) {
     CAPTURE(text);
-    CHECK_FALSE(
-        find_either_day_time(parse_schedule(text).value().expression, UtcOffset(), 1'800'000'000));
+    CHECK_FALSE(find_either_day_time(parse_schedule(text).value().expression, UtcOffset(),
+                                     from_unix(1'800'000'000)));
   }
 }
 

@@ -6,12 +6,14 @@
 #include <cstdint>
 #include <cstdlib>
 #include <ctime>
+#include <functional>
 #include <set>
 #include <string>
 #include <vector>
 
 #include "schedule/cron.h"
 #include "schedule/occurrence.h"
+#include "support/wall_time.h"
 #include "unit/schedule/civil_time.h"
 
 namespace redlock::schedule {
@@ -28,9 +30,9 @@ UtcOffset required_zone(const std::string& name) {
 
 /// Returns "ID until NEXT_DUE". `now` and NEXT_DUE are in UTC.
 std::string occurrence_at(const char* text, const char* now, const char* zone = "Europe/Berlin") {
-  const Occurrence found =
-      current_occurrence(parse_cron(text).value(), required_zone(zone), test::parse_utc(now));
-  return found.id + " until " + test::format_utc(found.next_due);
+  const Occurrence found = current_occurrence(parse_cron(text).value(), required_zone(zone),
+                                              from_unix(test::parse_utc(now)));
+  return found.id + " until " + test::format_utc(to_unix(found.next_due));
 }
 
 TEST_CASE("an ID is in local time unless every hour matches") {
@@ -48,13 +50,13 @@ TEST_CASE("an ID is in local time unless every hour matches") {
 
 TEST_CASE("a start up to five seconds early belongs to the next occurrence") {
   const Expression cron = parse_cron("30 2 * * *").value();
-  const std::int64_t due = test::parse_utc("2024-12-25T02:30");
-  const Occurrence previous = current_occurrence(cron, required_zone("UTC"), due - 6);
+  const WallTime due = from_unix(test::parse_utc("2024-12-25T02:30"));
+  const Occurrence previous = current_occurrence(cron, required_zone("UTC"), due - Seconds(6));
   CHECK(previous.id == "2024-12-24T02:30");
   CHECK(previous.next_due == due);
-  const Occurrence early = current_occurrence(cron, required_zone("UTC"), due - 5);
+  const Occurrence early = current_occurrence(cron, required_zone("UTC"), due - Seconds(5));
   CHECK(early.id == "2024-12-25T02:30");
-  CHECK(early.next_due == due + kOneDay);
+  CHECK(early.next_due == due + Seconds(kOneDay));
 }
 
 TEST_CASE("skipped local times are one occurrence, due at the transition") {
@@ -145,8 +147,12 @@ struct OracleLog {
   }
 };
 
+/// A UtcOffset for the oracle, in Unix seconds and in seconds.
+using OracleZone = std::function<std::int64_t(std::int64_t)>;
+
 /// Caches the offset of each day without a transition, because the oracle makes millions of calls.
-UtcOffset cached_zone(const UtcOffset& zone, std::int64_t begin, std::int64_t end) {
+OracleZone cached_zone(const UtcOffset& offset, std::int64_t begin, std::int64_t end) {
+  const auto zone = [offset](std::int64_t time) { return offset(from_unix(time)).count(); };
   std::vector<std::int64_t> daily;
   for (std::int64_t time = begin; time <= end; time += kOneDay) daily.push_back(zone(time));
   return [=](std::int64_t time) {
@@ -156,7 +162,7 @@ UtcOffset cached_zone(const UtcOffset& zone, std::int64_t begin, std::int64_t en
 }
 
 /// Steps through every minute of [begin, end), as a cron daemon does.
-std::vector<OracleLog> run_oracle(const UtcOffset& zone, std::int64_t begin, std::int64_t end) {
+std::vector<OracleLog> run_oracle(const OracleZone& zone, std::int64_t begin, std::int64_t end) {
   std::vector<OracleLog> logs;
   for (const OracleSchedule& schedule : oracle_schedules()) logs.push_back({schedule});
   std::int64_t highest = begin + zone(begin) - 60;
@@ -175,9 +181,10 @@ std::vector<OracleLog> run_oracle(const UtcOffset& zone, std::int64_t begin, std
 }
 
 /// Compares both ends of each interval and samples in between, more densely near a transition.
-void compare_with_oracle(const OracleLog& log, const UtcOffset& zone) {
+void compare_with_oracle(const OracleLog& log, const OracleZone& zone) {
   CAPTURE(log.schedule.text);
   const Expression cron = parse_cron(log.schedule.text).value();
+  const UtcOffset offset = [&zone](WallTime time) { return Seconds(zone(to_unix(time))); };
   REQUIRE(log.ids.size() >= 4);
   CHECK(std::set(log.ids.begin(), log.ids.end()).size() == log.ids.size());
   for (std::size_t i = 0; i + 1 < log.due.size(); ++i) {
@@ -188,10 +195,10 @@ void compare_with_oracle(const OracleLog& log, const UtcOffset& zone) {
     }
     for (const std::int64_t time : times) {
       CAPTURE(time);
-      const Occurrence found = current_occurrence(cron, zone, time - kLookAheadSeconds);
+      const Occurrence found = current_occurrence(cron, offset, from_unix(time) - kLookAhead);
       REQUIRE(found.id == log.ids[i]);
-      REQUIRE(found.due == log.due[i]);
-      REQUIRE(found.next_due == log.due[i + 1]);
+      REQUIRE(found.due == from_unix(log.due[i]));
+      REQUIRE(found.next_due == from_unix(log.due[i + 1]));
     }
   }
 }
@@ -208,7 +215,7 @@ TEST_CASE("occurrences agree with a minute-by-minute oracle for a year") {
     CAPTURE(name);
     const std::int64_t begin = test::parse_utc("2024-01-01T00:00");
     const std::int64_t end = test::parse_utc("2025-01-01T00:00");
-    const UtcOffset zone = cached_zone(required_zone(name), begin, end);
+    const OracleZone zone = cached_zone(required_zone(name), begin, end);
     REQUIRE(zone(begin) != zone(begin + 180 * kOneDay));
     for (const OracleLog& log : run_oracle(zone, begin, end)) compare_with_oracle(log, zone);
   }

@@ -12,6 +12,7 @@
 #include "schedule/time_zone.h"
 #include "support/temp_dir.h"
 #include "support/text.h"
+#include "support/wall_time.h"
 #include "unit/schedule/civil_time.h"
 
 namespace redlock::schedule {
@@ -37,7 +38,7 @@ class ZoneEnvironment {
 std::int64_t july_offset(const char* cron_tz, const char* tz = nullptr) {
   const Result<UtcOffset> zone = time_zone(cron_tz, tz);
   REQUIRE_MESSAGE(zone.ok(), zone.error().message);
-  return zone.value()(test::parse_utc("2024-07-01T00:00"));
+  return zone.value()(from_unix(test::parse_utc("2024-07-01T00:00"))).count();
 }
 
 std::int64_t libc_july_offset() {

@@ -1,8 +1,7 @@
 // The times of a stored schedule, compared with those that its hosts compute. Requires tzdata.
 #include <doctest/doctest.h>
 
-#include <cstdint>
-#include <limits>
+#include <chrono>
 #include <string>
 #include <utility>
 
@@ -10,12 +9,15 @@
 #include "schedule/cron.h"
 #include "schedule/occurrence.h"
 #include "schedule/timetable.h"
+#include "support/wall_time.h"
 #include "unit/schedule/civil_time.h"
 
 TEST_SUITE_BEGIN("schedule.timetable");
 
 namespace redlock::schedule::timetable_test {
 namespace {
+
+using namespace std::chrono_literals;
 
 /// Each zone with the time of a transition, in UTC.
 constexpr std::pair<const char*, const char*> kTransitions[] = {
@@ -33,10 +35,10 @@ TEST_CASE("a shared zone changes its offset in the same second as the zone of a 
     CAPTURE(std::string(transition.first));
     const UtcOffset host = time_zone(transition.first, nullptr).value();
     const UtcOffset shared = shared_zone(transition.first).value();
-    const std::int64_t at = test::parse_utc(transition.second);
-    REQUIRE(host(at - 1) != host(at));
+    const WallTime at = from_unix(test::parse_utc(transition.second));
+    REQUIRE(host(at - 1s) != host(at));
     for (const int distance : {-86'401, -86'400, -3600, -1, 0, 1, 3600, 86'399, 86'400})
-      CHECK(shared(at + distance) == host(at + distance));
+      CHECK(shared(at + Seconds(distance)) == host(at + Seconds(distance)));
   }
 }
 
@@ -53,12 +55,12 @@ TEST_CASE("a timetable has the times of current_occurrence() around a transition
       const Expression cron = parse_cron(expression).value();
       const Timetable times =
           Timetable::parse(canonical_text(cron), transition.first, DstRule::cron).value();
-      std::int64_t time = test::parse_utc(transition.second) - 7200;
+      WallTime time = from_unix(test::parse_utc(transition.second)) - 7200s;
       for (int i = 0; i < 6; ++i) {
         const Occurrence expected = current_occurrence(cron, host, time);
         CHECK(times.last_until(expected.due) == expected.due);
-        CHECK(times.last_until(expected.next_due - 1) == expected.due);
-        CHECK(times.first_after(expected.due - 1) == expected.due);
+        CHECK(times.last_until(expected.next_due - 1s) == expected.due);
+        CHECK(times.first_after(expected.due - 1s) == expected.due);
         CHECK(times.first_after(expected.due) == expected.next_due);
         time = expected.next_due;
       }
@@ -68,27 +70,26 @@ TEST_CASE("a timetable has the times of current_occurrence() around a transition
 
 TEST_CASE("a timetable omits a skipped local time if the minute or the hour is a wildcard") {
   // Berlin goes from 02:00 to 03:00 at this time.
-  const std::int64_t transition = test::parse_utc("2027-03-28T01:00");
+  const WallTime transition = from_unix(test::parse_utc("2027-03-28T01:00"));
   const auto times_of = [](const char* expression) {
     return Timetable::parse(canonical_text(parse_cron(expression).value()), "Europe/Berlin",
                             DstRule::cron)
         .value();
   };
-  CHECK(times_of("0 */2 * * *").first_after(transition - 60) == transition + 3600);
-  CHECK(times_of("0 */2 * * *").last_until(transition + 60) == transition - 7200);
-  CHECK(times_of("*/30 2 * * *").first_after(transition - 60) == transition + (23LL * 3600));
-  CHECK(times_of("15 * * * *").first_after(transition - 60) == transition + 900);
-  CHECK(times_of("*/30 2-3 * * *").first_after(transition - 60) == transition);
-  CHECK(times_of("0 0-22/2 * * *").first_after(transition - 60) == transition);
-  const std::int64_t new_day = test::parse_utc("2011-12-30T10:00");
+  CHECK(times_of("0 */2 * * *").first_after(transition - 60s) == transition + 3600s);
+  CHECK(times_of("0 */2 * * *").last_until(transition + 60s) == transition - 7200s);
+  CHECK(times_of("*/30 2 * * *").first_after(transition - 60s) == transition + 23h);
+  CHECK(times_of("15 * * * *").first_after(transition - 60s) == transition + 900s);
+  CHECK(times_of("*/30 2-3 * * *").first_after(transition - 60s) == transition);
+  CHECK(times_of("0 0-22/2 * * *").first_after(transition - 60s) == transition);
+  const WallTime new_day = from_unix(test::parse_utc("2011-12-30T10:00"));
   const Timetable samoa = Timetable::parse("15 * * * *", "Pacific/Apia", DstRule::cron).value();
-  CHECK(samoa.first_after(new_day - 60) == new_day + 900);
+  CHECK(samoa.first_after(new_day - 60s) == new_day + 900s);
 }
 
 TEST_CASE("a timetable accepts any time") {
-  using Limits = std::numeric_limits<std::int64_t>;
   const Timetable times = Timetable::parse("0 0 29 2 *", "Europe/Berlin", DstRule::cron).value();
-  for (const std::int64_t time : {Limits::min(), Limits::max()})
+  for (const WallTime time : {WallTime::min(), WallTime::max()})
     CHECK(times.last_until(time) < times.first_after(time));
 }
 

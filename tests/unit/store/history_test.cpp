@@ -3,6 +3,7 @@
 #include <string>
 
 #include "store/history.h"
+#include "support/wall_time.h"
 
 TEST_SUITE_BEGIN("store.history");
 
@@ -53,7 +54,7 @@ TEST_CASE("ages are computed from the history's clock and its remaining TTL") {
   CHECK(run.lost_lock);
   CHECK(run.origin.host == "web 07");
   CHECK(run.origin.pid == 4242);
-  CHECK(run.origin.since == 1'700'000'000);
+  CHECK(run.origin.since == from_unix(1'700'000'000));
   CHECK(history->runs[1].slot == 0);
 }
 

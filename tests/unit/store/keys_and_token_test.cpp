@@ -5,6 +5,7 @@
 
 #include "store/keys.h"
 #include "store/token.h"
+#include "support/wall_time.h"
 
 TEST_SUITE_BEGIN("store.keys_and_token");
 
@@ -30,7 +31,7 @@ TEST_CASE("the key is prefix and name, byte for byte") {
 
 TEST_CASE("a reservation is distinguished from a holder's token") {
   CHECK(is_reservation(std::string(kRun) + ".0"));
-  const Holder holder{.host = "a", .pid = 1, .since = 1};
+  const Holder holder{.host = "a", .pid = 1, .since = from_unix(1)};
   CHECK_FALSE(is_reservation(make_token(kRun, core::Attempt(0), holder).get()));
   CHECK_FALSE(is_reservation(std::string(kRun) + ".1"));
   CHECK_FALSE(is_reservation("1.0"));
@@ -139,13 +140,14 @@ TEST_CASE("counter keys and history keys map back to their lock") {
 }
 
 TEST_CASE("a token encodes its holder") {
-  const Token token = make_token(kRun, core::Attempt(7), {"web-07", 4242, 1'700'000'000});
+  const Token token =
+      make_token(kRun, core::Attempt(7), {"web-07", 4242, from_unix(1'700'000'000)});
   CHECK(token.get() == kRun + ".7@web-07:4242:1700000000"s);
   const auto holder = parse_holder(token.get());
   REQUIRE(holder);
   CHECK(holder->host == "web-07");
   CHECK(holder->pid == 4242);
-  CHECK(holder->since == 1'700'000'000);
+  CHECK(holder->since == from_unix(1'700'000'000));
 }
 
 TEST_CASE("any host name is accepted and made printable") {

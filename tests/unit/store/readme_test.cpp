@@ -16,6 +16,7 @@
 #include "store/occurrences.h"
 #include "store/pause.h"
 #include "support/document.h"
+#include "support/wall_time.h"
 
 TEST_SUITE_BEGIN("store.readme");
 
@@ -91,7 +92,7 @@ void check_token(const Example& example) {
   CHECK(holder->user == "alice");
   CHECK(holder->note == "restore test");
   CHECK(holder->pid == 32165);
-  CHECK(holder->since == 1798331868);
+  CHECK(holder->since == from_unix(1798331868));
   CHECK_FALSE(holder->finished);
   CHECK(make_token("a43883113496fc6a362fdd75d5ab699d", core::Attempt(1), *holder).get() ==
         example.without_newline());
@@ -147,14 +148,15 @@ OccurrenceRecord checked_record(const Example& example) {
 }
 
 void check_marks(const Marks& marks) {
-  CHECK(marks.pauses.value().time == 1798331873);
+  CHECK(marks.pauses.value().time == from_unix(1798331873));
   REQUIRE(marks.pauses->periods.size() == 1);
-  CHECK(marks.pauses->periods[0].begin == 1798331867);
-  CHECK(marks.pauses->periods[0].end == 1798360673);
-  CHECK(marks.paused.value().time == 1798331873);
+  CHECK(marks.pauses->periods[0].begin == from_unix(1798331867));
+  CHECK(marks.pauses->periods[0].end == from_unix(1798360673));
+  CHECK(marks.paused.value().time == from_unix(1798331873));
   CHECK(marks.paused.value().details.schedule == "30 1 * * *");
-  CHECK(marks.acknowledged == Acknowledgement{.failures = 1798331871, .misses = 1798331872});
-  CHECK(marks.schedule.value().first_time == 1798331868);
+  CHECK(marks.acknowledged ==
+        Acknowledgement{.failures = from_unix(1798331871), .misses = from_unix(1798331872)});
+  CHECK(marks.schedule.value().first_time == from_unix(1798331868));
   CHECK(marks.schedule.value().details.schedule == "30 1 * * 0");
 }
 
@@ -168,14 +170,14 @@ void check_repeated_start(std::string_view text) {
       array_reply({integer_reply(1), text_reply(std::string(take_field(text, "\t\n")))}));
   REQUIRE(repeat);
   CHECK(repeat->occurrence == kOccurrenceId);
-  CHECK(repeat->next_due == 1798417800);
+  CHECK(repeat->next_due == from_unix(1798417800));
 }
 
 void check_notice(const Notice& notice) {
   CHECK(notice.kind == Notice::Kind::other_schedule);
   CHECK(notice.cause == "schedule:1d2f69ec61f777ed");
   CHECK(notice.subject == kOccurrenceId);
-  CHECK(notice.time == 1798331868);
+  CHECK(notice.time == from_unix(1798331868));
   CHECK(notice.host == "web-03");
   CHECK(notice.detail == "30 1 * * *");
 }
@@ -186,9 +188,9 @@ void check_record(const Example& example) {
   const StartDetails details = details_of(record.occurrences[0].starts[0]);
   CHECK(details.schedule == "30 1 * * *");
   CHECK(details.zone == "Europe/Berlin");
-  CHECK(details.due == 1798331400);
-  CHECK(details.next_due == 1798417800);
-  CHECK(details.clock_offset == 0);
+  CHECK(details.due == from_unix(1798331400));
+  CHECK(details.next_due == from_unix(1798417800));
+  CHECK(details.clock_offset == Seconds(0));
   CHECK(details.took_ms == 2003);
   check_marks(record.marks);
   check_repeated_start(example.text);
@@ -218,7 +220,7 @@ void check_pause_by_glob(const Example& example) {
   const LockStatus status = status_of(example.without_newline());
   REQUIRE(status.pause);
   CHECK(status.pause->origin.note == "freeze");
-  CHECK(status.pause->origin.since == 1798331873);
+  CHECK(status.pause->origin.since == from_unix(1798331873));
 
   std::string_view lines = example.text;
   CHECK(take_field(lines, "\n").size() == kMaxHolderBytes);
