@@ -57,7 +57,7 @@ std::vector<client::NoticeVote> vote(const config::Config& config, client::Batch
         {.key = alert->job.value_or(check_key(config)),
          .notice = {.cause = fmt::format("remind:{:016x}", cause), .time = now},
          .candidate = {now + (alert->topic == inspect::kFirstCheck ? kForever : quiet), run},
-         .since = to_unix(alert->since.value_or(kEpoch))});
+         .since = alert->since.value_or(kEpoch)});
   }
   const auto send = [&] {
     return client::vote_on_notices(client, requests, config.servers.urls.size(), failing);

@@ -11,6 +11,7 @@
 
 #include "base/printable.h"
 #include "base/text.h"
+#include "base/wall_time.h"
 #include "check/findings.h"
 #include "check/outage_tolerance.h"
 #include "check/trial_run.h"
@@ -40,7 +41,7 @@ std::optional<Duration> parse_clock_offset(const Reply& time, Duration took) {
     return part.kind == Reply::Kind::integer ? part.integer : std::atoll(part.text.c_str());
   };
   const std::int64_t ms = number(time.elements[0]) * 1000 + number(time.elements[1]) / 1000;
-  return Duration::milliseconds(ms - os::wall_ms()) + took / 2;
+  return Duration::milliseconds(ms - to_unix_ms(os::wall_now_ms())) + took / 2;
 }
 
 std::string scratch_channel(const LockKey& key) {
@@ -336,7 +337,7 @@ ServerFindings evaluate_master(const config::Config& config, const MasterCheck& 
   ServerFacts facts = node.facts;
   facts.certificate_expiry = node.certificate_expiry;
   entry.summary = summary_of(facts);
-  entry.findings = findings_of(facts, config, os::wall_ms() / 1000);
+  entry.findings = findings_of(facts, config, os::wall_now());
   if (facts.in_cluster() && (!node.replicas.empty() || facts.role.empty())) {
     entry.findings.push_back(check_cluster_failover(node.cluster_node_timeout, config.lock));
   }

@@ -3,12 +3,14 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <chrono>
 #include <set>
 #include <string_view>
 
 #include "base/duration.h"
 #include "base/printable.h"
 #include "base/text.h"
+#include "base/wall_time.h"
 #include "check/outage_tolerance.h"
 #include "redis/errors.h"
 #include "report/format.h"
@@ -46,7 +48,7 @@ std::string command_rule(const std::string& command) {
 
 class ServerChecks {
  public:
-  ServerChecks(const ServerFacts& facts, const config::Config& config, std::int64_t now)
+  ServerChecks(const ServerFacts& facts, const config::Config& config, WallTime now)
       : facts_(facts), config_(config), now_(now) {}
 
   std::vector<Finding> all() {
@@ -461,15 +463,14 @@ class ServerChecks {
 
   void check_certificate() {
     if (!facts_.certificate_expiry) return;
-    constexpr std::int64_t kDay = 86'400;
-    const std::int64_t days = (*facts_.certificate_expiry - now_) / kDay;
+    const std::int64_t days = (*facts_.certificate_expiry - now_) / std::chrono::days(1);
     add(days < 14 ? Severity::warning : Severity::good, "certificate",
         fmt::format("expires in {} days{}", days, days < 14 ? ": renew it" : ""));
   }
 
   const ServerFacts& facts_;
   const config::Config& config_;
-  const std::int64_t now_;
+  const WallTime now_;
   std::vector<Finding> findings_;
 };
 
@@ -485,7 +486,7 @@ bool is_required(std::string_view command) {
 }
 
 std::vector<Finding> findings_of(const ServerFacts& facts, const config::Config& config,
-                                 std::int64_t now) {
+                                 WallTime now) {
   return ServerChecks(facts, config, now).all();
 }
 

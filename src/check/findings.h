@@ -1,7 +1,6 @@
 // Evaluates whether a server is suitable for locks. Performs no I/O.
 #pragma once
 
-#include <cstdint>
 #include <map>
 #include <optional>
 #include <string>
@@ -9,6 +8,7 @@
 #include <vector>
 
 #include "base/time.h"
+#include "base/wall_time.h"
 #include "config/config.h"
 #include "redis/server_info.h"
 #include "redis/url.h"
@@ -53,8 +53,8 @@ struct ServerFacts {
   /// The replicas that deny access to the pause key.
   std::vector<std::string> replicas_without_pause;
   std::vector<Duration> round_trips;
-  /// When the server's certificate expires, in seconds since the epoch; nullopt without TLS.
-  std::optional<std::int64_t> certificate_expiry;
+  /// When the server's certificate expires; nullopt without TLS.
+  std::optional<WallTime> certificate_expiry;
 
   bool in_cluster() const { return url.kind == redis::Url::Kind::cluster; }
 };
@@ -77,9 +77,9 @@ bool is_request_failure(std::string_view error);
 /// Whether locking requires this command, given in lower case.
 bool is_required(std::string_view command);
 
-/// Evaluates the `facts` about one server. `now` is in seconds since the epoch.
+/// Evaluates the `facts` about one server.
 std::vector<Finding> findings_of(const ServerFacts& facts, const config::Config& config,
-                                 std::int64_t now);
+                                 WallTime now);
 
 /// Describes the server, as far as known: `redis 7.0.15, master, up for 12d01h, run_id 0a1b2c3d`.
 std::string summary_of(const ServerFacts& facts);

@@ -3,13 +3,13 @@
 #pragma once
 
 #include <cstddef>
-#include <cstdint>
 #include <functional>
 #include <list>
 #include <optional>
 #include <string>
 #include <vector>
 
+#include "base/wall_time.h"
 #include "client/silent_nodes.h"
 #include "core/timing_limits.h"
 #include "os/event_loop.h"
@@ -30,8 +30,8 @@ struct ServerResult {
   std::string server;
   /// Why the query did not complete.
   std::optional<redis::Failure> failure;
-  /// When the server's certificate expires, in seconds since the epoch; nullopt without TLS.
-  std::optional<std::int64_t> certificate_expiry;
+  /// When the server's certificate expires; nullopt without TLS.
+  std::optional<WallTime> certificate_expiry;
 };
 
 /// Whether `failure` may be due to a restart or a failover, so that waiting can help. An error such

@@ -1,11 +1,11 @@
 #include "client/notice_vote.h"
 
 #include <algorithm>
-#include <limits>
 #include <list>
 #include <optional>
 #include <utility>
 
+#include "base/wall_time.h"
 #include "core/incident.h"
 
 namespace redlock::client {
@@ -51,7 +51,7 @@ store::NoticeRequest correction_of(const store::NoticeRequest& request,
   return {.key = request.key,
           .notice = {.cause = request.notice.cause, .time = request.notice.time},
           .candidate = reporter,
-          .since = std::numeric_limits<std::int64_t>::max()};
+          .since = kEndOfTime};
 }
 
 /// Whether some server has taken `candidate`, and the others have only copies of earlier notices.

@@ -3,8 +3,6 @@
 // and to detect that this machine was frozen.
 #pragma once
 
-#include <cstdint>
-
 #include "base/time.h"
 #include "base/unique_fd.h"
 #include "base/wall_time.h"
@@ -17,10 +15,6 @@ TimePoint boot_now();
 /// The current time on the wall clock, which is not monotonic.
 WallTimeMs wall_now_ms();
 WallTime wall_now();
-// TEMPORARY
-inline std::int64_t wall_ms() {
-  return to_unix_ms(wall_now_ms());
-}
 
 /// Creates a disarmed, non-blocking, close-on-exec timerfd. On failure, returns an invalid
 /// descriptor and sets errno.

@@ -4,7 +4,6 @@
 #pragma once
 
 #include <cstddef>
-#include <cstdint>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -13,6 +12,7 @@
 
 #include "base/result.h"
 #include "base/unique_fd.h"
+#include "base/wall_time.h"
 #include "os/event_loop.h"
 #include "redis/endpoint.h"
 #include "redis/errors.h"
@@ -51,8 +51,8 @@ class Connection {
   /// Whether the server has accepted the socket, even if the connection has failed since.
   bool was_established() const { return context_ != nullptr; }
   bool in_handshake() const { return in_handshake_; }
-  /// When the server's certificate expires, in seconds since the epoch; nullopt without TLS.
-  std::optional<std::int64_t> certificate_expiry() const {
+  /// When the server's certificate expires; nullopt without TLS.
+  std::optional<WallTime> certificate_expiry() const {
     return tls_ ? tls_->certificate_expiry() : std::nullopt;
   }
   /// Writes queued commands without blocking; the event loop writes the rest.

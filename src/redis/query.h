@@ -2,7 +2,6 @@
 // for discovery and inspection, not for locking.
 #pragma once
 
-#include <cstdint>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -10,6 +9,7 @@
 #include <vector>
 
 #include "base/time.h"
+#include "base/wall_time.h"
 #include "os/event_loop.h"
 #include "redis/endpoint.h"
 #include "redis/reply.h"
@@ -39,8 +39,8 @@ class Query {
   /// How long the current step has lasted or, in `done`, the last one.
   Duration waited() const { return os::EventLoop::now() - step_started_; }
   const Endpoint& node() const { return node_; }
-  /// When the server's certificate expires, in seconds since the epoch; nullopt without TLS.
-  std::optional<std::int64_t> certificate_expiry() const { return certificate_ends_; }
+  /// When the server's certificate expires; nullopt without TLS.
+  std::optional<WallTime> certificate_expiry() const { return certificate_ends_; }
 
  private:
   void on_events(const Session::Events& events);
@@ -62,7 +62,7 @@ class Query {
   Batch batch_;
   std::vector<Reply> replies_;
   std::optional<Failure> failure_;
-  std::optional<std::int64_t> certificate_ends_;
+  std::optional<WallTime> certificate_ends_;
 };
 
 }  // namespace redlock::redis

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "base/time.h"
+#include "base/wall_time.h"
 #include "os/event_loop.h"
 #include "redis/connection.h"
 #include "redis/dns_and_password_lookups.h"
@@ -95,9 +96,7 @@ class Session {
   const Endpoint& endpoint() const { return endpoint_; }
   /// fd() and certificate_expiry() require a ready session.
   int fd() const { return connection_->fd(); }
-  std::optional<std::int64_t> certificate_expiry() const {
-    return connection_->certificate_expiry();
-  }
+  std::optional<WallTime> certificate_expiry() const { return connection_->certificate_expiry(); }
 
  private:
   enum class State {

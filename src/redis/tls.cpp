@@ -22,6 +22,7 @@
 #include "base/printable.h"
 #include "base/static_build.h"
 #include "base/text.h"
+#include "base/wall_time.h"
 #include "redis/endpoint.h"
 
 namespace redlock::redis {
@@ -292,14 +293,14 @@ TlsSession::Step TlsSession::handshake() {
   }
 }
 
-std::optional<std::int64_t> TlsSession::certificate_expiry() const {
+std::optional<WallTime> TlsSession::certificate_expiry() const {
   const X509* const certificate = ::SSL_get0_peer_certificate(ssl_);
   std::tm expiry{};
   if (certificate == nullptr ||
       ::ASN1_TIME_to_tm(::X509_get0_notAfter(certificate), &expiry) != 1) {
     return std::nullopt;
   }
-  return ::timegm(&expiry);
+  return from_unix(::timegm(&expiry));
 }
 
 std::optional<Failure> TlsSession::failure(bool has_replied) const {

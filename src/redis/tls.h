@@ -1,7 +1,6 @@
 // TLS with OpenSSL: the trusted CAs, the client certificate, and the handshake of a connection.
 #pragma once
 
-#include <cstdint>
 #include <memory>
 #include <optional>
 #include <string>
@@ -9,6 +8,7 @@
 
 #include "base/files.h"
 #include "base/result.h"
+#include "base/wall_time.h"
 #include "redis/errors.h"
 
 // Declared by hiredis and OpenSSL.
@@ -46,8 +46,8 @@ class TlsSession {
   /// Attaches the session to `context`. Returns false if the handshake fails immediately.
   bool begin(redisContext& context);
   Step handshake();
-  /// When the server's certificate expires, in seconds since the epoch; nullopt if it has none.
-  std::optional<std::int64_t> certificate_expiry() const;
+  /// When the server's certificate expires; nullopt if it has none.
+  std::optional<WallTime> certificate_expiry() const;
   /// Whether decrypted data is buffered, which poll(2) does not report.
   bool has_pending_data() const;
   /// Call before each read and write, because all connections share OpenSSL's error queue.

@@ -2,7 +2,6 @@
 // See "Occurrence record" in store/README.md.
 #pragma once
 
-#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -60,7 +59,7 @@ struct NoticeRequest {
   /// The proposed reporter. It loses if the subject has one, or the cause is in a quiet period.
   Reporter candidate = {};
   /// When the problem began. Older notices do not suppress this one.
-  std::int64_t since = 0;  // TEMPORARY
+  WallTime since = {};
   /// Nothing is stored or reported if the run with the ID `holder` has started `occurrence`.
   std::string occurrence = {};
   std::string holder = {};

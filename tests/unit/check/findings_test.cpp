@@ -4,13 +4,14 @@
 #include <vector>
 
 #include "check/findings.h"
+#include "support/wall_time.h"
 
 TEST_SUITE_BEGIN("check.findings");
 
 namespace redlock::check {
 namespace {
 
-constexpr std::int64_t kNow = 1'800'000'000;
+constexpr WallTime kNow = from_unix(1'800'000'000);
 
 config::Config default_config() {
   config::Config config;
@@ -77,7 +78,8 @@ TEST_CASE("each fault produces exactly one finding") {
                  f.failures["subscribe"] = "NOPERM No permissions to access a channel";
                },
                "rights: without &{lock:*: waiters poll"},
-           Row{"certificate", [](ServerFacts& f) { f.certificate_expiry = kNow + 259'200; },
+           Row{"certificate",
+               [](ServerFacts& f) { f.certificate_expiry = kNow + Seconds(259'200); },
                "certificate: expires in 3 days"},
            Row{"clock", [](ServerFacts& f) { f.ahead = Duration::seconds(-90); },
                "clock: 1m30s behind this host: harmless for locks, but a run with --schedule "
