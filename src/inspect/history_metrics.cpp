@@ -56,7 +56,7 @@ bool is_success_expected(const job::Job& job) {
 /// Whether the server works in spite of `failure`: a key is invalid, or the ACL denies a request.
 /// Every other error counts as an outage, because proxies have no common error code for one.
 bool is_server_working(const redis::Failure& failure) {
-  return failure.reason.starts_with("the key '") ||
+  return failure.cause == redis::Failure::Cause::invalid_key ||
          failure.cause == redis::Failure::Cause::denied_by_acl;
 }
 

@@ -21,7 +21,7 @@ void set_read_failure(std::optional<redis::Failure>& failure, const std::string&
   failure = redis::classify_unexpected(reply);
   failure->reason = fmt::format("cannot read '{}': {}", printable(key), failure->reason);
   if (!redis::is_wrong_type(reply.text) && reply.elements.empty()) return;
-  failure = redis::failed(fmt::format(
+  failure = redis::invalid_key(fmt::format(
       "the key '{}' does not contain a valid {}; delete or rename it", printable(key), content));
 }
 

@@ -192,6 +192,10 @@ Failure failed(std::string reason) {
   return {Kind::failed, std::move(reason)};
 }
 
+Failure invalid_key(std::string reason) {
+  return {.kind = Kind::failed, .reason = std::move(reason), .cause = Cause::invalid_key};
+}
+
 Failure misconfigured(std::string reason) {
   return {Kind::misconfigured, std::move(reason)};
 }

@@ -27,7 +27,7 @@ struct Failure {
     refused,        ///< an authentication or permission error
     misconfigured,  ///< the URL does not suit the server: no such database, not Redis
   };
-  /// The error replies to which some caller reacts in a specific way.
+  /// The failures to which some caller reacts in a specific way.
   enum class Cause {
     other,
     unauthenticated,   ///< see requires_authentication()
@@ -36,6 +36,7 @@ struct Failure {
     script_rejected,   ///< see is_script_rejected()
     unknown_command,   ///< the server does not have the command
     stale_connection,  ///< only a new connection can succeed, possibly to another node
+    invalid_key,       ///< see invalid_key()
   };
 
   Kind kind = Kind::no_reply;
@@ -56,6 +57,8 @@ struct Failure {
 /// failed() and misconfigured() return a Failure of that kind. `reason` must be printable.
 Failure failed(std::string reason);
 Failure misconfigured(std::string reason);
+/// Like failed(), for a key that a working server has read, but whose type or content is wrong.
+Failure invalid_key(std::string reason);
 /// refused() and no_reply() return a Failure of that kind, with `reason` escaped and truncated.
 Failure refused(std::string_view reason);
 Failure no_reply(std::string_view reason);

@@ -44,7 +44,7 @@ std::optional<core::Start> parse_start(std::string_view text) {
 }
 
 OccurrenceRecord invalid_record(std::string_view key) {
-  return {.error = redis::failed(invalid_record_text(key)), .is_invalid = true};
+  return {.error = redis::invalid_key(invalid_record_text(key)), .is_invalid = true};
 }
 
 }  // namespace
