@@ -10,6 +10,7 @@
 #include "schedule/occurrence.h"
 #include "schedule/syntax.h"
 #include "schedule/time_zone.h"
+#include "schedule/zone_name.h"
 
 namespace redlock::cli {
 namespace {

@@ -8,7 +8,7 @@
 
 #include "base/wall_time.h"
 #include "schedule/expression.h"
-#include "schedule/time_zone.h"
+#include "schedule/utc_offset.h"
 
 namespace redlock::schedule {
 

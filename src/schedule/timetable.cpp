@@ -8,6 +8,7 @@
 #include "base/wall_time.h"
 #include "schedule/occurrence.h"
 #include "schedule/syntax.h"
+#include "schedule/zone_name.h"
 
 namespace redlock::schedule {
 namespace {

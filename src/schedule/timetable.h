@@ -7,7 +7,7 @@
 #include "base/result.h"
 #include "base/wall_time.h"
 #include "schedule/expression.h"
-#include "schedule/time_zone.h"
+#include "schedule/utc_offset.h"
 
 namespace redlock::schedule {
 

@@ -10,6 +10,7 @@
 #include "base/wall_time.h"
 #include "schedule/cron.h"
 #include "schedule/occurrence.h"
+#include "schedule/time_zone.h"
 #include "sim/run_until.h"
 
 namespace redlock::sim {

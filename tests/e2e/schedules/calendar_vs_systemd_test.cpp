@@ -14,6 +14,7 @@
 #include "schedule/occurrence.h"
 #include "schedule/syntax.h"
 #include "schedule/timetable.h"
+#include "schedule/zone_name.h"
 #include "support/lock_run.h"
 #include "support/requirements.h"
 #include "support/seed.h"

@@ -33,6 +33,7 @@
 #include "schedule/canonical_text.h"
 #include "schedule/cron.h"
 #include "schedule/occurrence.h"
+#include "schedule/zone_name.h"
 #include "support/seed.h"
 #include "support/test_size.h"
 #include "support/wall_time.h"

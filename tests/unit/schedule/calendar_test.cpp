@@ -9,6 +9,7 @@
 #include "schedule/canonical_text.h"
 #include "schedule/occurrence.h"
 #include "schedule/syntax.h"
+#include "schedule/zone_name.h"
 #include "support/text.h"
 #include "support/wall_time.h"
 #include "unit/schedule/civil_time.h"

@@ -13,6 +13,7 @@
 
 #include "schedule/cron.h"
 #include "schedule/occurrence.h"
+#include "schedule/time_zone.h"
 #include "support/wall_time.h"
 #include "unit/schedule/civil_time.h"
 

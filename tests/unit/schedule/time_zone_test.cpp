@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "schedule/time_zone.h"
+#include "schedule/zone_name.h"
 #include "support/temp_dir.h"
 #include "support/text.h"
 #include "support/wall_time.h"

@@ -8,7 +8,9 @@
 #include "schedule/canonical_text.h"
 #include "schedule/cron.h"
 #include "schedule/occurrence.h"
+#include "schedule/time_zone.h"
 #include "schedule/timetable.h"
+#include "schedule/zone_name.h"
 #include "support/wall_time.h"
 #include "unit/schedule/civil_time.h"
 
