@@ -1,17 +1,13 @@
 // --history: the last runs of one job, or all jobs with their last run.
-#include <fmt/format.h>
 #include <unistd.h>
 
-#include <algorithm>
 #include <functional>
 
-#include "base/duration.h"
 #include "base/printable.h"
-#include "base/wall_time.h"
-#include "config/exit_code.h"
 #include "inspect/actions.h"
 #include "inspect/history_metrics.h"
 #include "inspect/history_overview.h"
+#include "inspect/history_table.h"
 #include "inspect/job_json.h"
 #include "inspect/job_text.h"
 #include "inspect/monitoring_check.h"
@@ -19,68 +15,12 @@
 #include "inspect/schedule_text.h"
 #include "job/find_jobs.h"
 #include "os/terminal.h"
-#include "report/format.h"
-#include "report/holder_text.h"
-#include "report/occurrence_text.h"
-#include "report/replace_file.h"
 #include "report/table.h"
 
 namespace redlock::inspect {
 namespace {
 
-using Row = std::vector<std::string>;
-
 constexpr job::ReadPlan kHistoryPlan{.history = job::ReadPlan::History::required, .waiters = false};
-
-Row cells_of(const job::Run& run) {
-  std::string took = run.took ? format_duration(*run.took) : "-";
-  if (run.is_running()) took = format_duration(run.age);
-  return {report::local_time(run.started), run.origin.host.empty() ? "-" : run.origin.host, took,
-          report::printable_occurrence(run.occurrence), result_text(run)};
-}
-
-Row cells_of(const store::Notice& notice) {
-  return {report::local_time(notice.time), printable(notice.host), "-",
-          report::printable_occurrence(notice.subject), "skipped: " + skip_reason_text(notice)};
-}
-
-/// The table row of a job in a listing: its name and last run, and any pause or overdue time.
-Row cells_of(const job::Job& job) {
-  const job::RunHistory& history = job.history;
-  Row row{"-", "-", "-", "", history.is_complete ? "no runs recorded" : "unknown"};
-  if (job.last_run() != nullptr) row = cells_of(*job.last_run());
-  if (!history.is_complete) row.back() += " (incomplete)";
-  if (job.pause) row.back() += "; " + report::pause_text(*job.pause);
-  const job::Answer overdue = job::is_overdue(job, job::kDefaultTolerance);
-  if (overdue == job::Answer::yes) row.back() += "; " + overdue_text(job);
-  if (overdue == job::Answer::unknown && job.schedule && history.is_complete)
-    row.back() += "; due time unknown";
-  row.insert(row.begin(), printable(job.name));
-  row.shrink_to_fit();
-  return row;
-}
-
-/// The table of a job's runs, then lines for an older success or failure, the schedule and a pause.
-std::string runs_text(const job::Job& job) {
-  const job::RunHistory& history = job.history;
-  SparseTable table({"STARTED", "HOST", "TOOK", "OCCURRENCE", "RESULT"});
-  auto skipped = history.skipped.begin();
-  for (const job::Run& run : history.runs) {
-    for (; skipped != history.skipped.end() && skipped->time >= run.started; ++skipped)
-      table.add(cells_of(*skipped));
-    table.add(cells_of(run));
-  }
-  for (; skipped != history.skipped.end(); ++skipped) table.add(cells_of(*skipped));
-  std::string text = table.take_text();
-  if (job.schedule && job.schedule->unlisted_run) text += last_run_text(job) + '\n';
-  if (history.success_age && std::ranges::none_of(history.runs, &job::Run::is_success))
-    text += fmt::format("last success {} ago\n", format_duration(*history.success_age));
-  if (history.last_failure && history.find(history.last_failure->id) == nullptr)
-    text += last_failure_text(job) + '\n';
-  for (const std::string& line : schedule_lines(job, store::kMaxHistoryEntries))
-    text += line + '\n';
-  return job.pause ? text + report::pause_text(*job.pause) + '\n' : text;
-}
 
 /// Passes each job to the outputs that the options select.
 class HistoryOutput {
@@ -110,8 +50,7 @@ class HistoryOutput {
     problems.insert(problems.end(), record_problems_.begin(), record_problems_.end());
     const int code = check_ ? check_->finish(problems, is_complete, filter, log_)
                             : report_result(config_, problems, is_complete, log_);
-    if (metrics_) metrics_->add_servers(config_.servers, problems);
-    const int export_code = metrics_ ? export_metrics(is_complete) : 0;
+    const int export_code = metrics_ ? metrics_->finish(problems, is_complete, log_) : 0;
     if (code != 0) return code;
     if (!check_ && !has_runs_ && !config_.output.json) {
       const std::string& glob = config_.inspect.glob;
@@ -139,7 +78,7 @@ class HistoryOutput {
     // A check or an export prints no table, because cron would mail it.
     if (check_ || metrics_) return;
     if (!is_listing()) return print(runs_text(job));
-    columns_ ? overview_.add(job) : table_.add(cells_of(job));
+    columns_ ? overview_.add(job) : table_.add(job);
     if (!job.schedule) return;
     for (const std::string& text : {job.schedule->problem, alternation_text(job)}) {
       if (!text.empty()) log_.warning(printable(job.name) + ": " + text);
@@ -163,15 +102,6 @@ class HistoryOutput {
     return !job.is_schedule_unknown;
   }
 
-  int export_metrics(bool is_complete) {
-    const WallTime now = job::current_time().wall;
-    const std::optional<Error> error = report::replace_file(
-        config_.inspect.metrics_file, report::WriteMode::shared,
-        [&](const std::string& before) { return metrics_->text(before, now, is_complete); });
-    if (error) log_.error(error->message);
-    return error ? config::kExitOsError : 0;
-  }
-
   const config::Config& config_;
   Log& log_;
   const std::optional<std::size_t> columns_ = os::terminal_columns(STDOUT_FILENO);
@@ -179,7 +109,7 @@ class HistoryOutput {
   std::optional<HistoryMetrics> metrics_;
   JsonArrayPrinter array_;
   Overview overview_;
-  SparseTable table_{{"NAME", "STARTED", "HOST", "TOOK", "OCCURRENCE", "RESULT"}};
+  JobTable table_;
   /// The unreadable records of the first job that has made the export incomplete.
   job::Problems record_problems_;
   std::vector<std::function<void()>> deferred_;

@@ -3,11 +3,16 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <optional>
 #include <string_view>
 
 #include "base/text.h"
 #include "base/wall_time.h"
+#include "config/exit_code.h"
+#include "os/clock.h"
 #include "redis/errors.h"
+#include "redis/server_config.h"
+#include "report/replace_file.h"
 #include "report/result_file.h"
 
 namespace redlock::inspect {
@@ -62,7 +67,7 @@ bool is_server_working(const redis::Failure& failure) {
 
 }  // namespace
 
-HistoryMetrics::HistoryMetrics(const config::Config& config) {
+HistoryMetrics::HistoryMetrics(const config::Config& config) : config_(config) {
   const std::string& name = config.lock.name.get();
   const std::string& glob = name.empty() ? config.inspect.glob : name;
   if (glob != "*") glob_label_ = report::metric_label("glob", glob);
@@ -77,8 +82,18 @@ void HistoryMetrics::add(const job::Job& job) {
   add_series(kPausedMetric, label, job.pause ? 1 : 0);
 }
 
-void HistoryMetrics::add_servers(const redis::ServerConfig& servers,
-                                 const job::Problems& problems) {
+int HistoryMetrics::finish(const job::Problems& problems, bool is_complete, Log& log) {
+  add_servers(problems);
+  const WallTime now = os::wall_now();
+  const std::optional<Error> error = report::replace_file(
+      config_.inspect.metrics_file, report::WriteMode::shared,
+      [&](const std::string& before) { return text(before, now, is_complete); });
+  if (error) log.error(error->message);
+  return error ? config::kExitOsError : 0;
+}
+
+void HistoryMetrics::add_servers(const job::Problems& problems) {
+  const redis::ServerConfig& servers = config_.servers;
   for (std::size_t i = 0; i < servers.urls.size(); ++i) {
     const bool is_up = std::ranges::all_of(problems, [i](const job::Problem& problem) {
       return problem.server_index != i || is_server_working(problem.failure);

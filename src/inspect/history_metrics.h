@@ -6,11 +6,11 @@
 #include <string>
 #include <string_view>
 
+#include "base/log.h"
 #include "base/wall_time.h"
 #include "config/config.h"
 #include "job/job.h"
 #include "job/problem.h"
-#include "redis/server_config.h"
 
 namespace redlock::inspect {
 
@@ -18,11 +18,21 @@ class HistoryMetrics {
  public:
   /// If `config` selects a NAME or GLOB, every series has it as the label `glob`. Several exports
   /// can then share a host, or a file: node_exporter drops a series that it finds twice.
+  /// `config` must outlive this object.
   explicit HistoryMetrics(const config::Config& config);
 
   void add(const job::Job& job);
+  /// Updates the file after a listing that had these `problems`; call it only once. Returns 0, or
+  /// logs why the file could not be written and returns the exit status.
+  int finish(const job::Problems& problems, bool is_complete, Log& log);
+
+ private:
+  /// The lines of each metric, by its name.
+  using Series = std::map<std::string_view, std::string>;
+
   /// Adds each server as up or down, by the `problems` of the listing. Required before text().
-  void add_servers(const redis::ServerConfig& servers, const job::Problems& problems);
+  void add_servers(const job::Problems& problems);
+  void add_series(std::string_view metric, std::string labels, std::int64_t value);
 
   /// Returns the file content `before` with our series in place of their previous values. The lines
   /// of other globs, of runs and of other programs are kept.
@@ -30,12 +40,7 @@ class HistoryMetrics {
   /// yet, it writes 0, so that an export that has never worked raises an alert too.
   std::string text(std::string_view before, WallTime now, bool is_complete) const;
 
- private:
-  /// The lines of each metric, by its name.
-  using Series = std::map<std::string_view, std::string>;
-
-  void add_series(std::string_view metric, std::string labels, std::int64_t value);
-
+  const config::Config& config_;
   /// The label `glob="..."` that is added to each series; empty if all jobs are exported.
   std::string glob_label_;
   Series series_;

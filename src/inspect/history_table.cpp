@@ -1,0 +1,78 @@
+#include "inspect/history_table.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <vector>
+
+#include "base/duration.h"
+#include "base/printable.h"
+#include "inspect/job_text.h"
+#include "inspect/schedule_text.h"
+#include "job/job_state.h"
+#include "report/format.h"
+#include "report/holder_text.h"
+#include "report/occurrence_text.h"
+#include "store/history.h"
+
+namespace redlock::inspect {
+namespace {
+
+using Row = std::vector<std::string>;
+
+Row cells_of(const job::Run& run) {
+  std::string took = run.took ? format_duration(*run.took) : "-";
+  if (run.is_running()) took = format_duration(run.age);
+  return {report::local_time(run.started), run.origin.host.empty() ? "-" : run.origin.host, took,
+          report::printable_occurrence(run.occurrence), result_text(run)};
+}
+
+Row cells_of(const store::Notice& notice) {
+  return {report::local_time(notice.time), printable(notice.host), "-",
+          report::printable_occurrence(notice.subject), "skipped: " + skip_reason_text(notice)};
+}
+
+/// The table row of a job in a listing: its name and last run, and any pause or overdue time.
+Row cells_of(const job::Job& job) {
+  const job::RunHistory& history = job.history;
+  Row row{"-", "-", "-", "", history.is_complete ? "no runs recorded" : "unknown"};
+  if (job.last_run() != nullptr) row = cells_of(*job.last_run());
+  if (!history.is_complete) row.back() += " (incomplete)";
+  if (job.pause) row.back() += "; " + report::pause_text(*job.pause);
+  const job::Answer overdue = job::is_overdue(job, job::kDefaultTolerance);
+  if (overdue == job::Answer::yes) row.back() += "; " + overdue_text(job);
+  if (overdue == job::Answer::unknown && job.schedule && history.is_complete)
+    row.back() += "; due time unknown";
+  row.insert(row.begin(), printable(job.name));
+  row.shrink_to_fit();
+  return row;
+}
+
+}  // namespace
+
+std::string runs_text(const job::Job& job) {
+  const job::RunHistory& history = job.history;
+  SparseTable table({"STARTED", "HOST", "TOOK", "OCCURRENCE", "RESULT"});
+  auto skipped = history.skipped.begin();
+  for (const job::Run& run : history.runs) {
+    for (; skipped != history.skipped.end() && skipped->time >= run.started; ++skipped)
+      table.add(cells_of(*skipped));
+    table.add(cells_of(run));
+  }
+  for (; skipped != history.skipped.end(); ++skipped) table.add(cells_of(*skipped));
+  std::string text = table.take_text();
+  if (job.schedule && job.schedule->unlisted_run) text += last_run_text(job) + '\n';
+  if (history.success_age && std::ranges::none_of(history.runs, &job::Run::is_success))
+    text += fmt::format("last success {} ago\n", format_duration(*history.success_age));
+  if (history.last_failure && history.find(history.last_failure->id) == nullptr)
+    text += last_failure_text(job) + '\n';
+  for (const std::string& line : schedule_lines(job, store::kMaxHistoryEntries))
+    text += line + '\n';
+  return job.pause ? text + report::pause_text(*job.pause) + '\n' : text;
+}
+
+void JobTable::add(const job::Job& job) {
+  table_.add(cells_of(job));
+}
+
+}  // namespace redlock::inspect
