@@ -1,5 +1,5 @@
 # Cases for `promtool test rules`, which history_metrics_test.cpp runs. The clock starts at 0.
-rule_files: [../../scripts/packaging/redlock-run.rules.yml]
+rule_files: [../../../scripts/packaging/redlock-run.rules.yml]
 evaluation_interval: 5m
 tests:
   - name: a job is overdue after 15 minutes, until it succeeds; a pause counts only through the due time
