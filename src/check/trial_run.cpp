@@ -47,7 +47,7 @@ LockKey unique_key_beside(const LockKey& key) {
 }
 
 /// Whether the server has rejected the script or its keys without executing anything. A real run
-/// then continues without the wait queue; see LeaseClient::simplify().
+/// then continues without the wait queue; see KeyFallbacks::simplify().
 bool is_rejected(const redis::Reply& reply) {
   return reply.kind == redis::Reply::Kind::error &&
          (redis::is_key_denied(reply.text) || redis::is_cross_slot(reply.text) ||
@@ -135,7 +135,7 @@ class Trial : public KeyRemoval {
     run.token = [id = run.run_id, origin](core::Attempt attempt) {
       return store::make_token(id, attempt, origin);
     };
-    run.wall_ms = [ms = to_unix_ms(started_)](core::Attempt) { return ms; };
+    run.began_at = [started = started_](core::Attempt) { return started; };
     // This makes the script read the uptime as for --min-uptime, but without refusing the lock.
     run.multiple_servers = reads_info_;
     run.occurrence = occurrence;

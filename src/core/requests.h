@@ -8,6 +8,7 @@
 
 #include "base/strong.h"
 #include "base/time.h"
+#include "base/wall_time.h"
 #include "core/occurrence.h"
 #include "core/verdict.h"
 
@@ -161,8 +162,8 @@ struct Outcome {
   std::optional<Starts> starts;
   /// acquire, if granted or with `reads_starts`: the latest other run in the history, if any.
   std::optional<PastRun> previous_run;
-  /// acquire: the server's clock in seconds since the epoch, if requested and permitted.
-  std::optional<std::int64_t> server_time;
+  /// acquire: the server's clock, if requested and permitted.
+  std::optional<WallTime> server_time;
   /// acquire, renew: the stored line of an occurrence that was deleted to make room for our start.
   std::string evicted;
   /// acquire: we lack the permission to query the server's uptime.

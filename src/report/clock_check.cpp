@@ -19,7 +19,7 @@ void ClockCheck::on_reply(const core::ServerReply& reply, WallTime now) {
   // offset, so that a delayed reply is not mistaken for a wrong clock.
   const WallTime sent = std::min(sent_[reply.server.get()], now);
   if (outcome.server_time) {
-    const WallTime time = from_unix(*outcome.server_time);
+    const WallTime time = *outcome.server_time;
     offsets_[reply.server.get()] = std::clamp(time, sent, now) - time;
   }
 

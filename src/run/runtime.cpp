@@ -129,9 +129,7 @@ Runtime::Runtime(const config::Config& config, const ProcessContext& context, Lo
   parameters_.may_have_twin = store::allows_twin_keys(config.lock.prefix);
   parameters_.ttl = config.lock.timing.ttl;
   parameters_.token = [this](core::Attempt attempt) { return token(attempt); };
-  parameters_.wall_ms = [this](core::Attempt attempt) {
-    return to_unix_ms(attempt_start(attempt));
-  };
+  parameters_.began_at = [this](core::Attempt attempt) { return attempt_start(attempt); };
   parameters_.min_uptime = config.lock.min_uptime;
   parameters_.checks_eviction = log.is_enabled(LogLevel::info);
   parameters_.multiple_servers = config.servers.urls.size() > 1;

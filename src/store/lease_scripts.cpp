@@ -73,7 +73,7 @@ struct ScriptValues {
   std::string min_fence() const {
     // A heal raises the counter to at least COMMAND's fencing token, regardless of the clock.
     if (heals()) return std::to_string(request.fence.get());
-    return std::to_string(lease.wall_ms(request.attempt));
+    return std::to_string(to_unix_ms(lease.began_at(request.attempt)));
   }
   std::string min_uptime() const {
     const std::int64_t ms = lease.min_uptime.ms();
@@ -517,7 +517,7 @@ ParsedReply parse_once_reply(Reply reply) {
   parsed.outcome.starts = std::move(starts);
   parsed.outcome.previous_run = parse_previous_run(appended.elements[1].text);
   if (const auto seconds = parse_integer<std::uint32_t>(appended.elements[2].text))
-    parsed.outcome.server_time = *seconds;
+    parsed.outcome.server_time = from_unix(*seconds);
   parsed.outcome.evicted = appended.elements[3].text;
   return parsed;
 }

@@ -28,9 +28,9 @@ struct LeaseParameters {
   Duration ttl;
   /// Returns a make_token() result with this run_id, always the same for a given attempt.
   std::function<Token(core::Attempt)> token;
-  /// Returns when an attempt began, in ms since the epoch, the same for all servers. A new fencing
-  /// token is at least this, so tokens increase even after a server has lost its data.
-  std::function<std::int64_t(core::Attempt)> wall_ms;
+  /// Returns when an attempt began, the same for all servers. A new fencing token is at least this
+  /// time in ms since the epoch, so tokens increase even after a server has lost its data.
+  std::function<WallTimeMs(core::Attempt)> began_at;
   /// A server with less uptime does not grant a new lock. Zero disables the check.
   Duration min_uptime;
   /// The number of replicas that must acknowledge the lock.

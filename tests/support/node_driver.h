@@ -118,7 +118,7 @@ class NodeDriver {
     identity_.multiple_servers = options.multiple_servers;
     identity_.wait_replicas = options.wait_replicas;
     identity_.replica_timeout = Duration::milliseconds(500);
-    identity_.wall_ms = [wall_ms = options.wall_ms](core::Attempt) { return wall_ms; };
+    identity_.began_at = [ms = options.wall_ms](core::Attempt) { return from_unix_ms(ms); };
     const client::LeaseClient::Sinks sinks{
         .outcome =
             [this](core::RequestId id, core::Outcome outcome) {

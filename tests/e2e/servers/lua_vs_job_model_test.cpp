@@ -160,7 +160,7 @@ class Sequence {
     lease.slots = {key_};
     lease.ttl = Duration::seconds(run.end - run.start);
     lease.token = [&run](core::Attempt) { return Token(run.token()); };
-    lease.wall_ms = [&run](core::Attempt) { return (run.start + run.skew) * 1000; };
+    lease.began_at = [&run](core::Attempt) { return from_unix_ms((run.start + run.skew) * 1000); };
     lease.occurrence = run.occurrence;
     lease.details = run.details;
     if (request.end && !run.details.schedule.empty())

@@ -378,7 +378,9 @@ class Sequence {
     identity.token = [&](core::Attempt attempt) {
       return Token(stored_value({message.run, attempt, {}, {}}));
     };
-    identity.wall_ms = [&](core::Attempt) { return static_cast<std::int64_t>(message.floor); };
+    identity.began_at = [&](core::Attempt) {
+      return from_unix_ms(static_cast<std::int64_t>(message.floor));
+    };
     const auto history =
         message.keeps_history ? store::HistoryKey::standard : store::HistoryKey::none;
     server_.set("uptime", std::to_string(node_.uptime_seconds()));
