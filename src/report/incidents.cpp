@@ -29,7 +29,7 @@ namespace {
 using Kind = store::Notice::Kind;
 
 /// The Notice::cause shared by all blocked or late occurrences, so that a job reports them at most
-/// once in a quiet period. It has no colon, so that add_notice.lua reports each ID only once.
+/// once in a quiet period.
 constexpr const char* kSkipCause = "skipped";
 
 constexpr Seconds kHour = std::chrono::hours(1);
@@ -204,14 +204,16 @@ std::optional<Incident> IncidentFinder::other_schedule(const core::Verdict& verd
   const std::string& own = occurrence_.details.schedule;
   if (schedule::compare_schedules(own, other) != schedule::Comparison::different_times)
     return std::nullopt;
-  return dropped(
+  Incident incident = dropped(
       Kind::other_schedule, "schedule:" + hash_of(own), other,
       fmt::format("it was started {} under a different schedule, '{}' instead of '{}'; give each "
                   "job its own NAME, and use the same schedule on all hosts",
                   origin_text(starts.front()), printable(other), own));
+  incident.once_per = store::OncePer::subject_and_cause;
+  return incident;
 }
 
-/// Finds an earlier run without a result, unless this run got the lock: RunLogger then reports it.
+/// Finds an earlier run without a result, unless this run got the lock: AcquireLogger reports it.
 std::optional<Incident> IncidentFinder::unfinished(const core::Verdict& verdict) const {
   Incident incident;
   if (const std::optional<core::Start> last = core::unfinished_last_attempt(lease_, verdict)) {
@@ -224,6 +226,7 @@ std::optional<Incident> IncidentFinder::unfinished(const core::Verdict& verdict)
     return std::nullopt;
   }
   incident.notice.cause = incident.notice.subject = "unfinished:" + incident.unfinished_run;
+  incident.once_per = store::OncePer::subject_and_cause;
   return incident;
 }
 
@@ -283,7 +286,8 @@ std::optional<Incident> IncidentFinder::either_day(const core::Verdict& verdict)
       fmt::format("the start at {} was skipped, because it is not a time of '{}': both day fields "
                   "must match, but Kubernetes and some other schedulers accept either (to run at "
                   "those times, use '{}')",
-                  local_time(time->due), schedule, time->portable_text)};
+                  local_time(time->due), schedule, time->portable_text),
+      store::OncePer::subject_and_cause};
 }
 
 std::optional<Incident> IncidentFinder::repeated_start(const core::Verdict& verdict) const {
@@ -303,7 +307,8 @@ std::optional<Incident> IncidentFinder::repeated_start(const core::Verdict& verd
           "repeated start skipped: this host already started {} at {}; unless this run is "
           "manual, either the crontab or timer has more times than --schedule, or two jobs "
           "share this NAME; if the extra starts are intended (polling), add --max-delay inf",
-          occurrence_name(occurrence_.id), local_time(start_time(*own)))};
+          occurrence_name(occurrence_.id), local_time(start_time(*own))),
+      store::OncePer::subject_and_cause};
 }
 
 std::optional<Incident> IncidentFinder::eviction() const {

@@ -27,6 +27,7 @@ struct Incident {
   store::Notice notice;
   /// The printable text to log. Empty if the notice only keeps other runs from reporting.
   std::string message;
+  store::OncePer once_per = store::OncePer::subject;
   /// For an incident about a run without a result: that run's ID, or a prefix of it.
   std::string unfinished_run = {};
   /// For an occurrence that was skipped because another run held the lock: that run's ID.

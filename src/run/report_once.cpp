@@ -67,6 +67,7 @@ void report_once(const config::Config& config, const ProcessContext& context,
     const store::Reporter self{incident.notice.time + report::kQuietPeriod, incidents.run};
     requests.push_back({.key = config.lock.key,
                         .notice = incident.notice,
+                        .once_per = incident.once_per,
                         .candidate = incident.message.empty() ? store::Reporter() : self,
                         .occurrence = config.lock.occurrence.id,
                         .holder = incident.holder});

@@ -52,10 +52,17 @@ struct Reporter {
   friend auto operator<=>(const Reporter&, const Reporter&) = default;
 };
 
+/// Which earlier notices make a notice with a subject a duplicate.
+enum class OncePer {
+  subject,            ///< all with that subject
+  subject_and_cause,  ///< only those that also have its cause
+};
+
 struct NoticeRequest {
   /// The lock in whose occurrence record the notice is stored.
   LockKey key;
   Notice notice;
+  OncePer once_per = OncePer::subject;
   /// The proposed reporter. It loses if the subject has one, or the cause is in a quiet period.
   Reporter candidate = {};
   /// When the problem began. Older notices do not suppress this one.

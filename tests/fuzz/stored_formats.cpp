@@ -149,10 +149,11 @@ void fuzz_notices(std::string_view text) {
                              .detail = take_text(text),
                              .host = take_text(text),
                              .time = from_unix(take_number(text))};
-  // lua/add_notice.lua stores the first six of its nine arguments.
-  const redis::Command command = store::notice_command({LockKey("key"), notice, {kEpoch, "run"}});
+  // lua/add_notice.lua stores the first six of its ten arguments.
+  const redis::Command command = store::notice_command(
+      {.key = LockKey("key"), .notice = notice, .candidate = {kEpoch, "run"}});
   const std::vector<store::Notice> read = store::parse_notices(fmt::format(
-      "\tcancelled 0.0@{}\t{}", fmt::join(command.end() - 9, command.end() - 3, " "), text));
+      "\tcancelled 0.0@{}\t{}", fmt::join(command.end() - 10, command.end() - 4, " "), text));
   RR_ASSERT(read.size() == store::parse_notices(text).size() + 1);
   RR_ASSERT(fields_of(read.front()) == fields_of(notice));
 }

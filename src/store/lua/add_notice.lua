@@ -9,7 +9,6 @@ local RECORD_KEY = KEYS[1]
 local RUN_ID = ARGV[1]
 -- The end of the quiet period, in seconds since the epoch. Until then CAUSE is not reported again.
 local QUIET_UNTIL = ARGV[2]
--- A SUBJECT is reported once. If CAUSE has a ':', as in 'schedule:HASH', once for each such CAUSE.
 local CAUSE = ARGV[3]
 -- What is reported only once, such as an ID. With '-', only the latest notice for CAUSE is kept.
 local SUBJECT = ARGV[4]
@@ -19,6 +18,8 @@ local DETAILS = ARGV[6]
 local SINCE = ARGV[7]
 local OCCURRENCE = ARGV[8]
 local HOLDER = ARGV[9]
+-- Whether SUBJECT is reported again for another CAUSE; see store::OncePer.
+local PER_CAUSE = ARGV[10] == '1'
 
 local MAX_NOTICES = 20
 -- A notice from more than this many seconds in the future has no quiet period. Otherwise a host
@@ -46,7 +47,7 @@ local counts = {[true] = 0, [false] = 0}
 counts[SUBJECT == '-'] = 1
 for notice in notices:gmatch('\t[^\t]+') do
   local run, quiet, cause, subject, time = notice:match('@(%S+) (%d+) (%S+) (%S+) (%d+)')
-  local cause_matches = cause == CAUSE or not CAUSE:find(':', 1, true)
+  local cause_matches = cause == CAUSE or not PER_CAUSE
   if subject == SUBJECT and subject ~= '-' and cause_matches then return {OK, run, quiet} end
   -- Only the latest notice with CAUSE decides.
   if cause == CAUSE and not has_cause then
