@@ -55,7 +55,7 @@ std::optional<LockStatus> parse_lock_status(const Reply& reply) {
 
 redis::Command break_command(const LockKey& key, const LockKey& base_key, const std::string& holder,
                              std::optional<std::size_t> slot) {
-  // Pass the lock key as the history key, which skips the history: the holder records its own end.
+  // An empty RESULT skips the history, because the holder records its own end.
   return redis::eval_command(scripts::kReleaseAndNotify,
                              {key.get(), key.get(), waiters_key(base_key)},
                              {holder, "", "", slot ? ":" + std::to_string(*slot) : ""});
