@@ -9,8 +9,6 @@
 #include "sim/host.h"
 #include "sim/world.h"
 
-TEST_SUITE_BEGIN("sim.cron");
-
 namespace redlock::sim {
 namespace {
 
@@ -204,5 +202,3 @@ expect a ends with lost
 }
 
 }  // namespace redlock::sim
-
-TEST_SUITE_END();

@@ -9,8 +9,6 @@
 #include "sim/world.h"
 #include "support/test_size.h"
 
-TEST_SUITE_BEGIN("sim.liveness");
-
 namespace redlock::sim {
 namespace {
 
@@ -145,5 +143,3 @@ TEST_CASE("the checks detect hosts that give up early, and failures that are not
 
 }  // namespace
 }  // namespace redlock::sim
-
-TEST_SUITE_END();

@@ -7,8 +7,6 @@
 #include "sim/run_until.h"
 #include "support/test_size.h"
 
-TEST_SUITE_BEGIN("sim.outage");
-
 namespace redlock::sim::outage {
 namespace {
 
@@ -135,5 +133,3 @@ TEST_CASE("a hundred waiting runs spread their requests over several seconds") {
 
 }  // namespace
 }  // namespace redlock::sim::outage
-
-TEST_SUITE_END();

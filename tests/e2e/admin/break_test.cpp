@@ -14,8 +14,6 @@
 #include "support/phrases.h"
 #include "support/quorum.h"
 
-TEST_SUITE_BEGIN("break");
-
 namespace redlock::test::break_lock {
 namespace {
 
@@ -169,5 +167,3 @@ TEST_CASE("breaking a cooldown does not change the history") {
 
 }  // namespace
 }  // namespace redlock::test::break_lock
-
-TEST_SUITE_END();

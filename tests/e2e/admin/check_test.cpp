@@ -19,8 +19,6 @@
 #include "support/sentinel_group.h"
 #include "support/terminal.h"
 
-TEST_SUITE_BEGIN("check");
-
 namespace redlock::test {
 namespace {
 
@@ -398,5 +396,3 @@ TEST_CASE("--check --json covers all masters of a cluster") {
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

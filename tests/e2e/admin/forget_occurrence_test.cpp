@@ -17,8 +17,6 @@
 #include "support/terminal.h"
 #include "support/wall_time.h"
 
-TEST_SUITE_BEGIN("forget_occurrence");
-
 namespace redlock::test::forget_occurrence {
 namespace {
 
@@ -318,5 +316,3 @@ TEST_CASE("a refusal shows arguments that a shell passes to --forget unchanged, 
 
 }  // namespace
 }  // namespace redlock::test::forget_occurrence
-
-TEST_SUITE_END();

@@ -13,8 +13,6 @@
 #include "support/sentinel_group.h"
 #include "support/terminal.h"
 
-TEST_SUITE_BEGIN("forget");
-
 namespace redlock::test {
 namespace {
 
@@ -144,5 +142,3 @@ TEST_CASE("a forgotten job stays unlisted when the server evicts volatile keys")
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

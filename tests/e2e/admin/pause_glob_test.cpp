@@ -15,8 +15,6 @@
 #include "support/quorum.h"
 #include "support/sentinel_group.h"
 
-TEST_SUITE_BEGIN("pause_glob");
-
 namespace redlock::test {
 namespace {
 
@@ -349,5 +347,3 @@ TEST_CASE("a glob pauses many jobs with few connections") {
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

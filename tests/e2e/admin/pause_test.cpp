@@ -13,8 +13,6 @@
 #include "support/quorum.h"
 #include "support/sentinel_group.h"
 
-TEST_SUITE_BEGIN("pause");
-
 namespace redlock::test {
 namespace {
 
@@ -240,5 +238,3 @@ TEST_CASE("a pause during a manual failover either fails or reaches the new mast
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

@@ -11,8 +11,6 @@
 #include "support/quorum.h"
 #include "support/text.h"
 
-TEST_SUITE_BEGIN("control_effects");
-
 namespace redlock::test::control_effects {
 namespace {
 

@@ -8,8 +8,6 @@
 #include "support/certificates.h"
 #include "support/lock_run.h"
 
-TEST_SUITE_BEGIN("executable");
-
 namespace redlock::test {
 namespace {
 

@@ -5,8 +5,6 @@
 #include "support/lock_run.h"
 #include "support/requirements.h"
 
-TEST_SUITE_BEGIN("command line");
-
 namespace redlock::test {
 namespace {
 
@@ -221,5 +219,3 @@ TEST_CASE("a bad value in the environment is a usage error that names it") {
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

@@ -9,8 +9,6 @@
 #include "support/phrases.h"
 #include "support/temp_dir.h"
 
-TEST_SUITE_BEGIN("input");
-
 namespace redlock::test {
 namespace {
 
@@ -96,5 +94,3 @@ TEST_CASE("a nested run explains that the outer run removed the password, and th
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

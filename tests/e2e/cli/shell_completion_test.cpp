@@ -14,8 +14,6 @@
 #include "support/shell_session.h"
 #include "support/temp_dir.h"
 
-TEST_SUITE_BEGIN("completion");
-
 namespace redlock::test {
 namespace {
 
@@ -305,5 +303,3 @@ TEST_CASE("completion queries the servers on the command line and inserts nothin
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

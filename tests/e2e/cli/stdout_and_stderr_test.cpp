@@ -13,8 +13,6 @@
 #include "support/phrases.h"
 #include "support/process.h"
 
-TEST_SUITE_BEGIN("output");
-
 namespace redlock::test {
 namespace {
 
@@ -216,5 +214,3 @@ TEST_CASE("a COMMAND that delegates its work, like ssh, causes one warning unles
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

@@ -11,8 +11,6 @@
 #include "support/process.h"
 #include "support/terminal.h"
 
-TEST_SUITE_BEGIN("unattended");
-
 namespace redlock::test {
 namespace {
 
@@ -73,5 +71,3 @@ TEST_CASE("a background process that the run waits for is not reported as a daem
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

@@ -13,8 +13,6 @@
 #include "support/quorum.h"
 #include "support/requirements.h"
 
-TEST_SUITE_BEGIN("interoperation");
-
 namespace redlock::test {
 namespace {
 
@@ -277,5 +275,3 @@ TEST_CASE("the overlap check detects a client with a check-then-set race") {
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

@@ -12,8 +12,6 @@
 #include "e2e/compatibility/differential/verdict.h"
 #include "support/test_size.h"
 
-TEST_SUITE_BEGIN("released_differential_outage");
-
 namespace redlock::test::differential {
 namespace {
 
@@ -100,5 +98,3 @@ TEST_CASE("generated outages reveal the three regressions of 1.2.0 against 1.1.0
 
 }  // namespace
 }  // namespace redlock::test::differential
-
-TEST_SUITE_END();

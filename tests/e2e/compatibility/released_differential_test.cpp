@@ -12,8 +12,6 @@
 #include "e2e/compatibility/differential/verdict.h"
 #include "support/test_size.h"
 
-TEST_SUITE_BEGIN("released_differential");
-
 namespace redlock::test::differential {
 namespace {
 
@@ -86,5 +84,3 @@ TEST_CASE("each intended difference from a released version exists") {
 
 }  // namespace
 }  // namespace redlock::test::differential
-
-TEST_SUITE_END();

@@ -18,8 +18,6 @@
 #include "support/quorum.h"
 #include "support/skip.h"
 
-TEST_SUITE_BEGIN("released");
-
 namespace redlock::test {
 namespace {
 
@@ -585,5 +583,3 @@ TEST_CASE("the released versions read and extend a history that keeps an old fai
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

@@ -12,8 +12,6 @@
 #include "e2e/virtual_time.h"
 #include "support/phrases.h"
 
-TEST_SUITE_BEGIN("released_remind");
-
 namespace redlock::test::released_remind {
 namespace {
 
@@ -154,5 +152,3 @@ TEST_CASE("--overdue since 1.1.0 agrees with this version after its --pause and 
 
 }  // namespace
 }  // namespace redlock::test::released_remind
-
-TEST_SUITE_END();

@@ -3,8 +3,6 @@
 
 #include "chaos/record.h"
 
-TEST_SUITE_BEGIN("chaos checks");
-
 namespace redlock::chaos {
 namespace {
 
@@ -93,5 +91,3 @@ TEST_CASE("an outage allows no abnormal exit other than a lost lease") {
 
 }  // namespace
 }  // namespace redlock::chaos
-
-TEST_SUITE_END();

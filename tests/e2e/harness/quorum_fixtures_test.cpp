@@ -10,8 +10,6 @@
 #include "support/quorum.h"
 #include "support/requirements.h"
 
-TEST_SUITE_BEGIN("quorum harness");
-
 namespace redlock::test {
 namespace {
 
@@ -191,5 +189,3 @@ TEST_CASE("a test network leaves no processes when it goes out of scope") {
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

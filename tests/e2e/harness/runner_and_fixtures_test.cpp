@@ -8,8 +8,6 @@
 #include "support/process.h"
 #include "support/strace.h"
 
-TEST_SUITE_BEGIN("harness");
-
 namespace redlock::test {
 namespace {
 
@@ -265,5 +263,3 @@ TEST_CASE("a test server with a password rejects unauthenticated clients") {
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

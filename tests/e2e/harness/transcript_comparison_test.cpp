@@ -11,8 +11,6 @@
 #include "support/transcript.h"
 #include "support/wait.h"
 
-TEST_SUITE_BEGIN("harness");
-
 namespace redlock::test {
 namespace {
 
@@ -134,5 +132,3 @@ lock-server:6379: redis 7.0.15, master, up for 3d04h, run_id 917b19ea
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

@@ -9,8 +9,6 @@
 #include "support/proxy.h"
 #include "support/quorum.h"
 
-TEST_SUITE_BEGIN("evidence");
-
 namespace redlock::test::evidence {
 namespace {
 
@@ -118,5 +116,3 @@ TEST_CASE("a long lease on one server protects its slot although another slot ex
 
 }  // namespace
 }  // namespace redlock::test::evidence
-
-TEST_SUITE_END();

@@ -9,8 +9,6 @@
 #include "support/lock_run.h"
 #include "support/process.h"
 
-TEST_SUITE_BEGIN("lease");
-
 namespace redlock::test {
 namespace {
 
@@ -218,5 +216,3 @@ TEST_CASE("a renewal costs four commands: the script, one PEXPIRE and two GET") 
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

@@ -7,8 +7,6 @@
 #include "support/phrases.h"
 #include "support/quorum.h"
 
-TEST_SUITE_BEGIN("name");
-
 namespace redlock::test {
 namespace {
 
@@ -108,5 +106,3 @@ TEST_CASE("without a prefix, only the first of NAME and {NAME} can have occurren
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

@@ -9,8 +9,6 @@
 #include "support/quorum.h"
 #include "support/sentinel_group.h"
 
-TEST_SUITE_BEGIN("release");
-
 namespace redlock::test {
 namespace {
 
@@ -125,5 +123,3 @@ TEST_CASE("a nested run warns that it cannot keep the lock, even with -q") {
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

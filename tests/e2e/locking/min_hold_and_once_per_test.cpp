@@ -9,8 +9,6 @@
 #include "support/lock_run.h"
 #include "support/quorum.h"
 
-TEST_SUITE_BEGIN("retention");
-
 namespace redlock::test {
 namespace {
 
@@ -109,5 +107,3 @@ TEST_CASE("an out-of-memory server retains a lock, and a waiter acquires it when
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

@@ -6,8 +6,6 @@
 #include "support/job_log.h"
 #include "support/lock_run.h"
 
-TEST_SUITE_BEGIN("exclusion");
-
 namespace redlock::test {
 namespace {
 
@@ -152,5 +150,3 @@ TEST_CASE("an expiring key set by another program counts as held and is not modi
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

@@ -9,8 +9,6 @@
 #include "support/process.h"
 #include "support/quorum.h"
 
-TEST_SUITE_BEGIN("nesting");
-
 namespace redlock::test {
 namespace {
 
@@ -171,5 +169,3 @@ TEST_CASE("losing the lease also kills the nested job") {
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

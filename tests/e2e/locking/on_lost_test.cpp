@@ -10,8 +10,6 @@
 #include "support/process.h"
 #include "support/quorum.h"
 
-TEST_SUITE_BEGIN("on_lost");
-
 namespace redlock::test {
 namespace {
 
@@ -133,5 +131,3 @@ TEST_CASE("warn: --max-run and a killed runner still terminate the job") {
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

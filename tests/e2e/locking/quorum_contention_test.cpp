@@ -9,8 +9,6 @@
 #include "support/lock_run.h"
 #include "support/quorum.h"
 
-TEST_SUITE_BEGIN("quorum contention");
-
 namespace redlock::test {
 namespace {
 
@@ -94,5 +92,3 @@ TEST_CASE("exactly one of 20 simultaneous contenders on 5 servers runs in each r
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

@@ -8,8 +8,6 @@
 #include "support/seed.h"
 #include "support/test_size.h"
 
-TEST_SUITE_BEGIN("chaos");
-
 namespace redlock::chaos {
 namespace {
 
@@ -33,5 +31,3 @@ TEST_CASE("random faults cause no overlap, fencing violation, unexplained lease 
 
 }  // namespace
 }  // namespace redlock::chaos
-
-TEST_SUITE_END();

@@ -9,8 +9,6 @@
 #include "support/process.h"
 #include "support/quorum.h"
 
-TEST_SUITE_BEGIN("cost");
-
 namespace redlock::test {
 namespace {
 
@@ -101,5 +99,3 @@ TEST_CASE("a run leaves no process or connection behind") {
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

@@ -11,8 +11,6 @@
 #include "support/phrases.h"
 #include "support/quorum.h"
 
-TEST_SUITE_BEGIN("slots");
-
 namespace redlock::test {
 namespace {
 
@@ -147,5 +145,3 @@ TEST_CASE("finding all slots held takes one request, regardless of the number of
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

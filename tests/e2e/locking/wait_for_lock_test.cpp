@@ -10,8 +10,6 @@
 #include "support/lock_run.h"
 #include "support/phrases.h"
 
-TEST_SUITE_BEGIN("wait");
-
 namespace redlock::test {
 namespace {
 
@@ -221,5 +219,3 @@ TEST_CASE("a scheduled run waits only until the next occurrence is due") {
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

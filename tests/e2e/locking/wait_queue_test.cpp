@@ -11,8 +11,6 @@
 #include "support/proxy.h"
 #include "support/quorum.h"
 
-TEST_SUITE_BEGIN("wait queue");
-
 namespace redlock::test {
 namespace {
 
@@ -222,5 +220,3 @@ TEST_CASE("every waiter acquires the lock on 5 servers, even if 2 are unresponsi
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

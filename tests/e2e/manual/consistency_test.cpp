@@ -19,8 +19,6 @@
 #include "support/requirements.h"
 #include "support/temp_dir.h"
 
-TEST_SUITE_BEGIN("documents");
-
 namespace redlock::test {
 namespace {
 
@@ -301,5 +299,3 @@ TEST_CASE("every message that the manual explains is expected by a test") {
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

@@ -7,8 +7,6 @@
 #include "support/lock_run.h"
 #include "support/temp_dir.h"
 
-TEST_SUITE_BEGIN("documents");
-
 namespace redlock::test {
 namespace {
 
@@ -31,5 +29,3 @@ TEST_CASE("the example configuration is fully commented out and names only exist
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

@@ -9,8 +9,6 @@
 #include "support/lock_run.h"
 #include "support/quorum_job.h"
 
-TEST_SUITE_BEGIN("fencing examples");
-
 namespace redlock::test {
 namespace {
 
@@ -132,5 +130,3 @@ TEST_CASE("the file example rejects a former holder because of its fencing condi
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

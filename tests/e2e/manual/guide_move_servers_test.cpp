@@ -15,8 +15,6 @@
 #include "support/requirements.h"
 #include "support/sandbox.h"
 
-TEST_SUITE_BEGIN("recipes");
-
 namespace redlock::test {
 namespace {
 
@@ -240,5 +238,3 @@ TEST_CASE("guide: a move without REPLICAOF repeats no work and keeps the pauses"
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

@@ -16,8 +16,6 @@
 #include "support/requirements.h"
 #include "support/sandbox.h"
 
-TEST_SUITE_BEGIN("recipes");
-
 namespace redlock::test {
 namespace {
 
@@ -256,5 +254,3 @@ TEST_CASE("guide: jobs run at every step of a password rotation, which survives 
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

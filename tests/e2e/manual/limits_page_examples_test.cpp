@@ -17,8 +17,6 @@
 #include "support/markdown.h"
 #include "support/temp_dir.h"
 
-TEST_SUITE_BEGIN("limits_examples");
-
 namespace redlock::test::limits_examples {
 namespace {
 
@@ -196,5 +194,3 @@ TEST_CASE("a job with two schedules is not overdue if only one of them stops") {
 
 }  // namespace
 }  // namespace redlock::test::limits_examples
-
-TEST_SUITE_END();

@@ -10,8 +10,6 @@
 #include "support/requirements.h"
 #include "support/sandbox.h"
 
-TEST_SUITE_BEGIN("recipes");
-
 namespace redlock::test {
 namespace {
 
@@ -149,5 +147,3 @@ TEST_CASE("GitLab: a retry repeats the step only after a failure; a new pipeline
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

@@ -16,8 +16,6 @@
 #include "support/requirements.h"
 #include "support/sandbox.h"
 
-TEST_SUITE_BEGIN("recipes");
-
 namespace redlock::test {
 namespace {
 
@@ -182,5 +180,3 @@ TEST_CASE("Kubernetes: the second cluster runs the CronJob only if the first one
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

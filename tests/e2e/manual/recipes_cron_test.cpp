@@ -15,8 +15,6 @@
 #include "support/requirements.h"
 #include "support/sandbox.h"
 
-TEST_SUITE_BEGIN("recipes");
-
 namespace redlock::test {
 namespace {
 
@@ -376,5 +374,3 @@ TEST_CASE("ping service: one host sends the job's status, and a failed ping does
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

@@ -13,8 +13,6 @@
 #include "support/requirements.h"
 #include "support/sandbox.h"
 
-TEST_SUITE_BEGIN("recipes");
-
 namespace redlock::test {
 namespace {
 
@@ -273,5 +271,3 @@ TEST_CASE("monitoring: --pause does not clear JobWithoutSuccess, and --forget re
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

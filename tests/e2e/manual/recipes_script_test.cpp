@@ -9,8 +9,6 @@
 #include "support/requirements.h"
 #include "support/sandbox.h"
 
-TEST_SUITE_BEGIN("recipes");
-
 namespace redlock::test {
 namespace {
 
@@ -143,5 +141,3 @@ TEST_CASE("cronlock and consul equivalents run, and keep the lock for the docume
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

@@ -11,8 +11,6 @@
 #include "support/requirements.h"
 #include "support/sandbox.h"
 
-TEST_SUITE_BEGIN("recipes");
-
 namespace redlock::test {
 namespace {
 
@@ -126,5 +124,3 @@ TEST_CASE("a configuration file with three servers tolerates one that is down") 
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

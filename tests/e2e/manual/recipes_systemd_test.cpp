@@ -13,8 +13,6 @@
 #include "support/sandbox.h"
 #include "support/systemd_host.h"
 
-TEST_SUITE_BEGIN("recipes");
-
 namespace redlock::test {
 namespace {
 
@@ -418,5 +416,3 @@ TEST_CASE("leader election: the standby takes over, and the former leader become
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

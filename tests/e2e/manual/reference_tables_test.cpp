@@ -16,8 +16,6 @@
 #include "support/markdown.h"
 #include "support/phrases.h"
 
-TEST_SUITE_BEGIN("documents");
-
 namespace redlock::test::manual_examples {
 namespace {
 
@@ -282,5 +280,3 @@ TEST_CASE("each example of an unavailable server announces the listed limit") {
 
 }  // namespace
 }  // namespace redlock::test::manual_examples
-
-TEST_SUITE_END();

@@ -11,8 +11,6 @@
 #include "support/phrases.h"
 #include "support/requirements.h"
 
-TEST_SUITE_BEGIN("documents");
-
 namespace redlock::test {
 namespace {
 
@@ -60,5 +58,3 @@ TEST_CASE("the README shows the first mail of its check") {
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

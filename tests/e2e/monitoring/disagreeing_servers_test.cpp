@@ -14,8 +14,6 @@
 #include "support/sentinel_group.h"
 #include "support/terminal.h"
 
-TEST_SUITE_BEGIN("inspect_quorum");
-
 namespace redlock::test::inspect_quorum {
 namespace {
 
@@ -240,5 +238,3 @@ TEST_CASE("--status finds the slots with one command, and without it if that is 
 
 }  // namespace
 }  // namespace redlock::test::inspect_quorum
-
-TEST_SUITE_END();

@@ -18,8 +18,6 @@
 #include "support/sentinel_group.h"
 #include "support/test_size.h"
 
-TEST_SUITE_BEGIN("inspect_fault");
-
 namespace redlock::test::inspect_fault {
 namespace {
 
@@ -365,5 +363,3 @@ TEST_CASE("a failed request never yields a wrong result: slot migration" *
 
 }  // namespace
 }  // namespace redlock::test::inspect_fault
-
-TEST_SUITE_END();

@@ -14,8 +14,6 @@
 #include "support/quorum.h"
 #include "support/requirements.h"
 
-TEST_SUITE_BEGIN("history_metrics");
-
 namespace redlock::test {
 namespace {
 
@@ -278,5 +276,3 @@ TEST_CASE("the alert rules pass the cases in alert_rules.yml") {
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

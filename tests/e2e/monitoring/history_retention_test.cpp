@@ -9,8 +9,6 @@
 
 #include "support/lock_run.h"
 
-TEST_SUITE_BEGIN("history_storage");
-
 namespace redlock::test::history_storage {
 namespace {
 
@@ -86,5 +84,3 @@ TEST_CASE("runs that an older version recorded with an empty host name are shown
 
 }  // namespace
 }  // namespace redlock::test::history_storage
-
-TEST_SUITE_END();

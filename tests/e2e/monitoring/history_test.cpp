@@ -14,8 +14,6 @@
 #include "support/process.h"
 #include "support/quorum.h"
 
-TEST_SUITE_BEGIN("history");
-
 namespace redlock::test {
 namespace {
 
@@ -388,5 +386,3 @@ TEST_CASE("--history covers all nodes of a cluster") {
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

@@ -20,8 +20,6 @@
 #include "support/temp_dir.h"
 #include "support/test_size.h"
 
-TEST_SUITE_BEGIN("month");
-
 namespace redlock::test::month {
 namespace {
 
@@ -344,5 +342,3 @@ TEST_CASE("in a month, each problem is mailed promptly and at most twice a day, 
 
 }  // namespace
 }  // namespace redlock::test::month
-
-TEST_SUITE_END();

@@ -8,8 +8,6 @@
 #include "e2e/once_job.h"
 #include "support/phrases.h"
 
-TEST_SUITE_BEGIN("note");
-
 namespace redlock::test {
 namespace {
 
@@ -57,5 +55,3 @@ TEST_CASE("a nested run joins a lease that has a note, also during a pause") {
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

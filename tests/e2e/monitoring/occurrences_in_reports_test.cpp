@@ -13,8 +13,6 @@
 #include "support/quorum.h"
 #include "support/sentinel_group.h"
 
-TEST_SUITE_BEGIN("once_inspect");
-
 namespace redlock::test {
 namespace {
 
@@ -232,5 +230,3 @@ TEST_CASE("occurrences are shown at each step of a slot migration") {
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

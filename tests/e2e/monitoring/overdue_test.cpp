@@ -14,8 +14,6 @@
 #include "support/sentinel_group.h"
 #include "support/terminal.h"
 
-TEST_SUITE_BEGIN("overdue");
-
 namespace redlock::test::overdue {
 namespace {
 

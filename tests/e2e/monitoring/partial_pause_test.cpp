@@ -10,8 +10,6 @@
 #include "support/gateway.h"
 #include "support/quorum.h"
 
-TEST_SUITE_BEGIN("partial_pause");
-
 namespace redlock::test::partial_pause {
 namespace {
 
@@ -119,5 +117,3 @@ TEST_CASE("--check reports an unfinished search for pauses, and concludes nothin
 
 }  // namespace
 }  // namespace redlock::test::partial_pause
-
-TEST_SUITE_END();

@@ -15,8 +15,6 @@
 #include "support/sentinel_group.h"
 #include "support/terminal.h"
 
-TEST_SUITE_BEGIN("quiet");
-
 namespace redlock::test::quiet {
 namespace {
 
@@ -263,5 +261,3 @@ TEST_CASE("a terminal shows why a run without -w is still retrying") {
 
 }  // namespace
 }  // namespace redlock::test::quiet
-
-TEST_SUITE_END();

@@ -16,8 +16,6 @@
 #include "support/quorum.h"
 #include "support/sentinel_group.h"
 
-TEST_SUITE_BEGIN("remind_outage");
-
 namespace redlock::test::remind_outage {
 namespace {
 
@@ -291,5 +289,3 @@ TEST_CASE("a failed rerun is mailed, although its time has succeeded before") {
 
 }  // namespace
 }  // namespace redlock::test::remind_outage
-
-TEST_SUITE_END();

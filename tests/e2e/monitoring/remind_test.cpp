@@ -18,8 +18,6 @@
 #include "support/quorum.h"
 #include "support/sentinel_group.h"
 
-TEST_SUITE_BEGIN("remind");
-
 namespace redlock::test::remind {
 namespace {
 
@@ -754,5 +752,3 @@ TEST_CASE("--remind without a check is a usage error") {
 
 }  // namespace
 }  // namespace redlock::test::remind
-
-TEST_SUITE_END();

@@ -20,8 +20,6 @@
 #include "support/requirements.h"
 #include "support/unprivileged.h"
 
-TEST_SUITE_BEGIN("report");
-
 namespace redlock::test {
 namespace {
 
@@ -340,5 +338,3 @@ TEST_CASE("with --json, every stderr line is a JSON object, even for a name with
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

@@ -15,8 +15,6 @@
 #include "support/sentinel_group.h"
 #include "support/terminal.h"
 
-TEST_SUITE_BEGIN("inspect_views");
-
 namespace redlock::test::inspect_views {
 namespace {
 
@@ -303,5 +301,3 @@ TEST_CASE("a slow listing shows its progress only on a terminal") {
 
 }  // namespace
 }  // namespace redlock::test::inspect_views
-
-TEST_SUITE_END();

@@ -14,8 +14,6 @@
 #include "support/quorum.h"
 #include "support/terminal.h"
 
-TEST_SUITE_BEGIN("inspect");
-
 namespace redlock::test {
 namespace {
 
@@ -249,5 +247,3 @@ TEST_CASE("the history shows a break that the holder has not noticed") {
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

@@ -11,8 +11,6 @@
 #include "support/phrases.h"
 #include "support/quorum.h"
 
-TEST_SUITE_BEGIN("unreadable_key");
-
 namespace redlock::test::unreadable_key {
 namespace {
 
@@ -164,5 +162,3 @@ TEST_CASE("a job can be paused while its lock key holds an oversized value") {
 
 }  // namespace
 }  // namespace redlock::test::unreadable_key
-
-TEST_SUITE_END();

@@ -10,8 +10,6 @@
 #include "support/proxy.h"
 #include "support/sentinel_group.h"
 
-TEST_SUITE_BEGIN("auto_ttl");
-
 namespace redlock::test::auto_ttl {
 namespace {
 
@@ -152,5 +150,3 @@ TEST_CASE("--check shows the tolerated outage, and recommends auto unless it is 
 
 }  // namespace
 }  // namespace redlock::test::auto_ttl
-
-TEST_SUITE_END();

@@ -7,8 +7,6 @@
 #include "support/job_log.h"
 #include "support/lock_run.h"
 
-TEST_SUITE_BEGIN("data loss");
-
 namespace redlock::test {
 namespace {
 
@@ -84,5 +82,3 @@ TEST_CASE("a restart from an old snapshot can restore a released lock until its 
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

@@ -9,8 +9,6 @@
 #include "support/quorum_job.h"
 #include "support/requirements.h"
 
-TEST_SUITE_BEGIN("partition");
-
 namespace redlock::test {
 namespace {
 
@@ -122,5 +120,3 @@ TEST_CASE("the key is set on a partitioned minority once it is reachable again")
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

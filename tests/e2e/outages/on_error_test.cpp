@@ -7,8 +7,6 @@
 #include "support/lock_run.h"
 #include "support/process.h"
 
-TEST_SUITE_BEGIN("on_error");
-
 namespace redlock::test {
 namespace {
 
@@ -68,5 +66,3 @@ TEST_CASE("run: COMMAND does not run if another client holds the lock") {
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

@@ -10,8 +10,6 @@
 #include "support/quorum.h"
 #include "support/quorum_job.h"
 
-TEST_SUITE_BEGIN("quorum fault");
-
 namespace redlock::test {
 namespace {
 
@@ -199,5 +197,3 @@ TEST_CASE("a SET that arrives after a wait with many attempts has timed out is u
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

@@ -9,8 +9,6 @@
 #include "support/quorum.h"
 #include "support/quorum_job.h"
 
-TEST_SUITE_BEGIN("quorum heal");
-
 namespace redlock::test {
 namespace {
 
@@ -167,5 +165,3 @@ TEST_CASE("servers that were down or hung at acquisition receive the key when th
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

@@ -7,8 +7,6 @@
 #include "support/phrases.h"
 #include "support/requirements.h"
 
-TEST_SUITE_BEGIN("server fault");
-
 namespace redlock::test {
 namespace {
 
@@ -256,5 +254,3 @@ TEST_CASE("a server that does not use the Redis protocol is rejected and its add
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

@@ -14,8 +14,6 @@
 #include "support/quorum.h"
 #include "support/test_size.h"
 
-TEST_SUITE_BEGIN("liveness");
-
 namespace redlock::test {
 namespace {
 
@@ -146,5 +144,3 @@ TEST_CASE("three distant sites, each with a host and a server, miss no run") {
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

@@ -11,8 +11,6 @@
 #include "support/fake_redis.h"
 #include "support/proxy.h"
 
-TEST_SUITE_BEGIN("temporary_error");
-
 namespace redlock::test::temporary_error {
 namespace {
 
@@ -163,5 +161,3 @@ TEST_CASE("a connection that is closed during the TLS handshake has one message"
 
 }  // namespace
 }  // namespace redlock::test::temporary_error
-
-TEST_SUITE_END();

@@ -12,8 +12,6 @@
 #include "support/quorum.h"
 #include "support/sentinel_group.h"
 
-TEST_SUITE_BEGIN("outage");
-
 namespace redlock::test::outage {
 namespace {
 
@@ -196,5 +194,3 @@ TEST_CASE("a scheduled run does not retry an invalid occurrence record") {
 
 }  // namespace
 }  // namespace redlock::test::outage
-
-TEST_SUITE_END();

@@ -11,8 +11,6 @@
 #include "e2e/processes/tracked_job.h"
 #include "support/escaping_processes.h"
 
-TEST_SUITE_BEGIN("process state");
-
 namespace redlock::test {
 namespace {
 
@@ -83,5 +81,3 @@ TEST_CASE("in a script's background, INT and QUIT terminate neither redlock-run 
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

@@ -13,8 +13,6 @@
 #include "support/strace.h"
 #include "support/unprivileged.h"
 
-TEST_SUITE_BEGIN("wrapper");
-
 namespace redlock::test {
 namespace {
 
@@ -224,5 +222,3 @@ TEST_CASE("a nested job is killed if the outer lease is lost or the inner runner
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

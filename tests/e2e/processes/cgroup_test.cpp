@@ -18,8 +18,6 @@
 #include "support/requirements.h"
 #include "support/unprivileged.h"
 
-TEST_SUITE_BEGIN("cgroup");
-
 namespace redlock::test {
 namespace {
 
@@ -329,5 +327,3 @@ TEST_CASE("the fallback for cgroup.kill kills only processes that are still in t
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

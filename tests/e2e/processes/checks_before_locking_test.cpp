@@ -18,8 +18,6 @@
 #include "support/requirements.h"
 #include "support/strace.h"
 
-TEST_SUITE_BEGIN("preflight");
-
 namespace redlock::test {
 namespace {
 
@@ -337,5 +335,3 @@ TEST_CASE("-q prints a --break that cannot be recorded") {
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

@@ -9,8 +9,6 @@
 #include "support/process.h"
 #include "support/requirements.h"
 
-TEST_SUITE_BEGIN("environment");
-
 namespace redlock::test {
 namespace {
 
@@ -228,5 +226,3 @@ TEST_CASE("an unknown variable causes a warning, and an empty REDLOCK_RUN_REDIS 
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

@@ -16,8 +16,6 @@
 #include "support/temp_dir.h"
 #include "support/wait.h"
 
-TEST_SUITE_BEGIN("container");
-
 namespace redlock::test {
 namespace {
 

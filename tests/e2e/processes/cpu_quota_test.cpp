@@ -14,8 +14,6 @@
 #include "support/requirements.h"
 #include "support/unprivileged.h"
 
-TEST_SUITE_BEGIN("quota");
-
 namespace redlock::test {
 namespace {
 
@@ -176,5 +174,3 @@ TEST_CASE("without privileges or lockable memory, the job runs and is killed in 
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

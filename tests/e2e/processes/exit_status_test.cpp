@@ -7,8 +7,6 @@
 #include "support/lock_run.h"
 #include "support/phrases.h"
 
-TEST_SUITE_BEGIN("exit");
-
 namespace redlock::test {
 namespace {
 
@@ -189,5 +187,3 @@ TEST_CASE("a daemon that left the job's session does not keep the lock") {
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

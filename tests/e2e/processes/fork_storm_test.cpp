@@ -12,8 +12,6 @@
 #include "support/requirements.h"
 #include "support/test_size.h"
 
-TEST_SUITE_BEGIN("escape");
-
 namespace redlock::test {
 namespace {
 
@@ -89,5 +87,3 @@ TEST_CASE("fork storms are killed before the next run starts if the guard is kil
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

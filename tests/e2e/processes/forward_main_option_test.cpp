@@ -12,8 +12,6 @@
 #include "support/requirements.h"
 #include "support/terminal.h"
 
-TEST_SUITE_BEGIN("forward");
-
 namespace redlock::test {
 namespace {
 
@@ -207,5 +205,3 @@ TEST_CASE("--forward main: --max-run sends the stop signal to the children too")
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

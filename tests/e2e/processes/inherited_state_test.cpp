@@ -13,8 +13,6 @@
 #include "support/requirements.h"
 #include "support/strace.h"
 
-TEST_SUITE_BEGIN("inherit");
-
 namespace redlock::test {
 namespace {
 
@@ -273,5 +271,3 @@ TEST_CASE("without a terminal COMMAND has a process group of its own in the call
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

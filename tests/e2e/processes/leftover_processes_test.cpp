@@ -8,8 +8,6 @@
 #include "support/lock_run.h"
 #include "support/process.h"
 
-TEST_SUITE_BEGIN("leftover");
-
 namespace redlock::test {
 namespace {
 
@@ -190,5 +188,3 @@ TEST_CASE("--max-run expiring during the wait for leftovers kills them and exits
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

@@ -12,8 +12,6 @@
 #include "support/requirements.h"
 #include "support/unprivileged.h"
 
-TEST_SUITE_BEGIN("groups");
-
 namespace redlock::test {
 namespace {
 
@@ -134,5 +132,3 @@ TEST_CASE("processes that a job starts in an unrelated PID namespace are killed 
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

@@ -9,8 +9,6 @@
 #include "support/machine.h"
 #include "support/process.h"
 
-TEST_SUITE_BEGIN("limits");
-
 namespace redlock::test {
 namespace {
 
@@ -100,5 +98,3 @@ TEST_CASE("arguments up to the kernel's length limit are passed to COMMAND") {
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

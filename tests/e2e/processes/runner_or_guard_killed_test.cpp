@@ -7,8 +7,6 @@
 #include "support/lock_run.h"
 #include "support/process.h"
 
-TEST_SUITE_BEGIN("fence");
-
 namespace redlock::test {
 namespace {
 
@@ -209,5 +207,3 @@ TEST_CASE("no job process survives when timeout -s KILL kills redlock-run") {
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

@@ -8,8 +8,6 @@
 #include "support/lock_run.h"
 #include "support/process.h"
 
-TEST_SUITE_BEGIN("storm");
-
 namespace redlock::test {
 namespace {
 
@@ -151,5 +149,3 @@ TEST_CASE("HUP, USR1 and USR2 kill only COMMAND, and the lock is held until its 
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

@@ -11,8 +11,6 @@
 #include "support/phrases.h"
 #include "support/process.h"
 
-TEST_SUITE_BEGIN("signal");
-
 namespace redlock::test {
 namespace {
 
@@ -267,5 +265,3 @@ TEST_CASE("--max-run does not change the status of a job that ends in time") {
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

@@ -8,8 +8,6 @@
 #include "support/lock_run.h"
 #include "support/process.h"
 
-TEST_SUITE_BEGIN("waiter_process");
-
 namespace redlock::test {
 namespace {
 

@@ -14,8 +14,6 @@
 #include "support/process.h"
 #include "support/strace.h"
 
-TEST_SUITE_BEGIN("audit");
-
 namespace redlock::test {
 namespace {
 
@@ -171,5 +169,3 @@ TEST_CASE("only unreaped job processes are signalled when the guard is killed") 
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

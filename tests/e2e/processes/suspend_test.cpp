@@ -12,8 +12,6 @@
 #include "support/requirements.h"
 #include "support/terminal.h"
 
-TEST_SUITE_BEGIN("suspend");
-
 namespace redlock::test {
 namespace {
 
@@ -246,5 +244,3 @@ TEST_CASE("the job is killed before its lease expires in a time namespace with a
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

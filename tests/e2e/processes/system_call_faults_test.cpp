@@ -13,8 +13,6 @@
 #include "support/strace.h"
 #include "support/terminal.h"
 
-TEST_SUITE_BEGIN("injection");
-
 namespace redlock::test {
 namespace {
 
@@ -311,5 +309,3 @@ TEST_CASE("failure to fork the guard or COMMAND exits 71 with one error line and
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

@@ -17,8 +17,6 @@
 #include "support/process.h"
 #include "support/temp_dir.h"
 
-TEST_SUITE_BEGIN("service");
-
 namespace redlock::test {
 namespace {
 

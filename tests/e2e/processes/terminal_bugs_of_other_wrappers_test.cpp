@@ -9,8 +9,6 @@
 #include "support/process.h"
 #include "support/shell_session.h"
 
-TEST_SUITE_BEGIN("terminal");
-
 namespace redlock::test {
 namespace {
 
@@ -193,5 +191,3 @@ TEST_CASE("an inherited alarm terminates COMMAND or the wait for the lock") {
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

@@ -9,8 +9,6 @@
 #include "support/strace.h"
 #include "support/terminal.h"
 
-TEST_SUITE_BEGIN("terminal");
-
 namespace redlock::test {
 namespace {
 
@@ -123,5 +121,3 @@ TEST_CASE("Ctrl-C while waiting terminates the runner with INT, and COMMAND neve
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

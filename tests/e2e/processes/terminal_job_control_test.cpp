@@ -7,8 +7,6 @@
 #include "support/process.h"
 #include "support/shell_session.h"
 
-TEST_SUITE_BEGIN("terminal");
-
 namespace redlock::test {
 namespace {
 
@@ -182,5 +180,3 @@ TEST_CASE("a job suspended beyond its lease is killed before another starts, and
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

@@ -5,8 +5,6 @@
 #include "support/process.h"
 #include "support/shell_session.h"
 
-TEST_SUITE_BEGIN("terminal");
-
 namespace redlock::test {
 namespace {
 
@@ -117,5 +115,3 @@ TEST_CASE("Ctrl-S and Ctrl-Q pause and resume COMMAND's output, and Ctrl-D sends
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

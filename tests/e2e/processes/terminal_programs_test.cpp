@@ -8,8 +8,6 @@
 #include "support/process.h"
 #include "support/shell_session.h"
 
-TEST_SUITE_BEGIN("terminal");
-
 namespace redlock::test {
 namespace {
 
@@ -211,5 +209,3 @@ TEST_CASE("COMMAND's CPU time is included in what `time` reports for the runner"
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

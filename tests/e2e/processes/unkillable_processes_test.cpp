@@ -16,8 +16,6 @@
 #include "support/requirements.h"
 #include "support/wait.h"
 
-TEST_SUITE_BEGIN("stuck");
-
 namespace redlock::test {
 namespace {
 

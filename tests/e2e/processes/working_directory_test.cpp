@@ -10,8 +10,6 @@
 #include "support/requirements.h"
 #include "support/unprivileged.h"
 
-TEST_SUITE_BEGIN("working_directory");
-
 namespace redlock::test {
 namespace {
 
@@ -90,5 +88,3 @@ TEST_CASE("a relative report file in a deleted directory is an error, and the jo
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

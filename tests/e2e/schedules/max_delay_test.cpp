@@ -16,8 +16,6 @@
 #include "support/sentinel_group.h"
 #include "support/strace.h"
 
-TEST_SUITE_BEGIN("max_delay");
-
 namespace redlock::test::max_delay {
 namespace {
 
@@ -275,5 +273,3 @@ TEST_CASE("--on-error run does not start a late run, whose occurrence is unknown
 
 }  // namespace
 }  // namespace redlock::test::max_delay
-
-TEST_SUITE_END();

@@ -12,8 +12,6 @@
 #include "support/quorum.h"
 #include "support/sentinel_group.h"
 
-TEST_SUITE_BEGIN("once_servers");
-
 namespace redlock::test {
 namespace {
 
@@ -196,5 +194,3 @@ TEST_CASE("a success is recorded at every stage of a slot migration") {
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

@@ -15,8 +15,6 @@
 #include "support/quorum.h"
 #include "support/wall_time.h"
 
-TEST_SUITE_BEGIN("archive");
-
 namespace redlock::test::archive {
 namespace {
 
@@ -198,5 +196,3 @@ TEST_CASE("the key of an archive is part of the stored format") {
 
 }  // namespace
 }  // namespace redlock::test::archive
-
-TEST_SUITE_END();

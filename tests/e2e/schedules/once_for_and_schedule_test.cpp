@@ -12,8 +12,6 @@
 #include "support/phrases.h"
 #include "support/quorum.h"
 
-TEST_SUITE_BEGIN("once");
-
 namespace redlock::test {
 namespace {
 
@@ -244,5 +242,3 @@ TEST_CASE("--once-per warns if -w outlasts the retained lock") {
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

@@ -10,8 +10,6 @@
 #include "support/quorum.h"
 #include "support/terminal.h"
 
-TEST_SUITE_BEGIN("repeated_start");
-
 namespace redlock::test::repeated_start {
 namespace {
 
@@ -152,5 +150,3 @@ TEST_CASE("an ID of --once-for may be repeated") {
 
 }  // namespace
 }  // namespace redlock::test::repeated_start
-
-TEST_SUITE_END();

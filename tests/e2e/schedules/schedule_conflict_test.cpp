@@ -11,8 +11,6 @@
 #include "support/phrases.h"
 #include "support/quorum.h"
 
-TEST_SUITE_BEGIN("schedule_conflict");
-
 namespace redlock::test::schedule_conflict {
 namespace {
 
@@ -188,5 +186,3 @@ TEST_CASE("a timer is not overdue for a time that daylight saving skips, or betw
 
 }  // namespace
 }  // namespace redlock::test::schedule_conflict
-
-TEST_SUITE_END();

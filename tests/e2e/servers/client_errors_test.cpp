@@ -15,8 +15,6 @@
 #include "support/node_driver.h"
 #include "support/temp_dir.h"
 
-TEST_SUITE_BEGIN("redis.errors");
-
 namespace redlock::test {
 namespace {
 

@@ -9,8 +9,6 @@
 #include "support/job_log.h"
 #include "support/lock_run.h"
 
-TEST_SUITE_BEGIN("cluster");
-
 namespace redlock::test {
 namespace {
 
@@ -375,5 +373,3 @@ TEST_CASE("--check names the ttl that outlasts a failover of the cluster") {
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

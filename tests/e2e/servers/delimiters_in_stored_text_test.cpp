@@ -9,8 +9,6 @@
 #include "e2e/virtual_time.h"
 #include "support/phrases.h"
 
-TEST_SUITE_BEGIN("stored_text");
-
 namespace redlock::test::stored_text {
 namespace {
 
@@ -124,5 +122,3 @@ TEST_CASE("a host name does not displace the entry of a run that holds a slot") 
 
 }  // namespace
 }  // namespace redlock::test::stored_text
-
-TEST_SUITE_END();

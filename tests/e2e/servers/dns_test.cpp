@@ -14,8 +14,6 @@
 #include "support/requirements.h"
 #include "support/sentinel_group.h"
 
-TEST_SUITE_BEGIN("host");
-
 namespace redlock::test {
 namespace {
 
@@ -185,5 +183,3 @@ TEST_CASE("the job runs with any TTL when the first of two name servers is down"
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

@@ -11,8 +11,6 @@
 #include "support/phrases.h"
 #include "support/text.h"
 
-TEST_SUITE_BEGIN("compatible_servers");
-
 namespace redlock::test::compatible_servers {
 namespace {
 
@@ -173,5 +171,3 @@ TEST_CASE("COMMAND does not start unless its start is recorded, and the lock is 
 
 }  // namespace
 }  // namespace redlock::test::compatible_servers
-
-TEST_SUITE_END();

@@ -6,8 +6,6 @@
 #include "support/lock_run.h"
 #include "support/node_driver.h"
 
-TEST_SUITE_BEGIN("redis.identity");
-
 namespace redlock::test {
 namespace {
 

@@ -7,8 +7,6 @@
 #include "support/lock_run.h"
 #include "support/node_driver.h"
 
-TEST_SUITE_BEGIN("redis.node");
-
 namespace redlock::test {
 namespace {
 

@@ -12,8 +12,6 @@
 #include "support/script_host.h"
 #include "support/wall_time.h"
 
-TEST_SUITE_BEGIN("portable_scripts");
-
 namespace redlock::test::portable_scripts {
 namespace {
 
@@ -260,5 +258,3 @@ TEST_CASE("the Lua 5.4 host rejects what some server does not support") {
 
 }  // namespace
 }  // namespace redlock::test::portable_scripts
-
-TEST_SUITE_END();

@@ -18,8 +18,6 @@
 #include "support/test_size.h"
 #include "support/wall_time.h"
 
-TEST_SUITE_BEGIN("e2e.stored_job");
-
 namespace redlock::test::stored_job {
 namespace {
 
@@ -328,5 +326,3 @@ TEST_CASE("the model for the tests of the due time stores the same as the Lua sc
 
 }  // namespace
 }  // namespace redlock::test::stored_job
-
-TEST_SUITE_END();

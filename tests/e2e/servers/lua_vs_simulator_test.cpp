@@ -25,8 +25,6 @@
 #include "support/redis_server.h"
 #include "support/wall_time.h"
 
-TEST_SUITE_BEGIN("e2e.redis_model");
-
 namespace redlock::test::redis_model {
 namespace {
 
@@ -634,5 +632,3 @@ TEST_CASE("the simulator keeps the same starts and occurrences as the Lua script
 
 }  // namespace
 }  // namespace redlock::test::redis_model
-
-TEST_SUITE_END();

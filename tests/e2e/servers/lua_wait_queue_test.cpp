@@ -7,8 +7,6 @@
 #include "support/lock_run.h"
 #include "support/node_driver.h"
 
-TEST_SUITE_BEGIN("redis.queue");
-
 namespace redlock::test {
 namespace {
 
@@ -281,5 +279,3 @@ TEST_CASE("a connection error completes an in-flight queue request once, as unkn
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

@@ -12,8 +12,6 @@
 #include "support/temp_dir.h"
 #include "support/text.h"
 
-TEST_SUITE_BEGIN("services");
-
 namespace redlock::test {
 namespace {
 

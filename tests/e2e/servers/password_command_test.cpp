@@ -9,8 +9,6 @@
 #include "support/quorum.h"
 #include "support/sentinel_group.h"
 
-TEST_SUITE_BEGIN("password_command");
-
 namespace redlock::test {
 namespace {
 
@@ -103,5 +101,3 @@ TEST_CASE("Sentinels that require a password get it from the password command") 
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

@@ -11,8 +11,6 @@
 #include "support/requirements.h"
 #include "support/unprivileged.h"
 
-TEST_SUITE_BEGIN("secrets");
-
 namespace redlock::test {
 namespace {
 
@@ -232,5 +230,3 @@ TEST_CASE("the runner and the guard expose no password in argv, the environment 
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

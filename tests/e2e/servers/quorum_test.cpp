@@ -10,8 +10,6 @@
 #include "support/quorum.h"
 #include "support/quorum_job.h"
 
-TEST_SUITE_BEGIN("quorum");
-
 namespace redlock::test {
 namespace {
 
@@ -192,5 +190,3 @@ TEST_CASE("a black-holed minority delays neither acquisition nor release") {
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

@@ -7,8 +7,6 @@
 #include "support/quorum.h"
 #include "support/quorum_job.h"
 
-TEST_SUITE_BEGIN("quorum list");
-
 namespace redlock::test {
 namespace {
 
@@ -212,5 +210,3 @@ TEST_CASE("a server restarted empty does not let a contender acquire a crashed h
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

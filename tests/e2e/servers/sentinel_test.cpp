@@ -8,8 +8,6 @@
 #include "support/process.h"
 #include "support/sentinel_group.h"
 
-TEST_SUITE_BEGIN("sentinel");
-
 namespace redlock::test {
 namespace {
 
@@ -243,5 +241,3 @@ TEST_CASE("--check warns of a replica on which the user or a permission is missi
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

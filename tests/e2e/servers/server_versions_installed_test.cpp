@@ -8,8 +8,6 @@
 #include "support/skip.h"
 #include "support/temp_dir.h"
 
-TEST_SUITE_BEGIN("server versions");
-
 namespace redlock::test {
 namespace {
 
@@ -26,5 +24,3 @@ TEST_CASE("the tests redis-7.*, redis-8.* and valkey-8.* use those server versio
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

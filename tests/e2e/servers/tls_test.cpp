@@ -13,8 +13,6 @@
 #include "support/requirements.h"
 #include "support/strace.h"
 
-TEST_SUITE_BEGIN("tls");
-
 namespace redlock::test {
 namespace {
 
@@ -342,5 +340,3 @@ TEST_CASE("a CA that --cacert rejects is not trusted through --cacertdir") {
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

@@ -10,8 +10,6 @@
 #include "base/text.h"
 #include "support/seed.h"
 
-TEST_SUITE_BEGIN("base.duration");
-
 namespace redlock {
 namespace {
 

@@ -4,8 +4,6 @@
 
 #include <string>
 
-TEST_SUITE_BEGIN("base.json");
-
 namespace redlock {
 namespace {
 

@@ -19,8 +19,6 @@
 #include "support/forked.h"
 #include "support/terminal.h"
 
-TEST_SUITE_BEGIN("base.log");
-
 namespace redlock {
 namespace {
 

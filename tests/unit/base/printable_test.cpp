@@ -4,8 +4,6 @@
 
 #include "base/printable.h"
 
-TEST_SUITE_BEGIN("base.printable");
-
 namespace redlock {
 namespace {
 

@@ -13,8 +13,6 @@
 #include "base/unique_fd.h"
 #include "support/forked.h"
 
-TEST_SUITE_BEGIN("base.types");
-
 namespace redlock {
 namespace {
 

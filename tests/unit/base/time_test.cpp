@@ -6,8 +6,6 @@
 
 #include "base/time.h"
 
-TEST_SUITE_BEGIN("base.time");
-
 namespace redlock {
 namespace {
 

@@ -6,8 +6,6 @@
 #include "check/findings.h"
 #include "support/wall_time.h"
 
-TEST_SUITE_BEGIN("check.findings");
-
 namespace redlock::check {
 namespace {
 
@@ -162,5 +160,3 @@ TEST_CASE("with an occurrence, eviction and missing persistence warn of a repeat
 
 }  // namespace
 }  // namespace redlock::check
-
-TEST_SUITE_END();

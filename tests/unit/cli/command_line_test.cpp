@@ -9,8 +9,6 @@
 #include "cli/command_line.h"
 #include "unit/cli/words.h"
 
-TEST_SUITE_BEGIN("cli.command_line");
-
 namespace redlock::cli {
 namespace {
 

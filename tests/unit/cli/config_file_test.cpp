@@ -13,8 +13,6 @@
 #include "support/text.h"
 #include "unit/cli/option_driver.h"
 
-TEST_SUITE_BEGIN("cli.config_file");
-
 namespace redlock::cli {
 namespace {
 
@@ -224,5 +222,3 @@ TEST_CASE("the default locations are searched in order") {
 
 }  // namespace
 }  // namespace redlock::cli
-
-TEST_SUITE_END();

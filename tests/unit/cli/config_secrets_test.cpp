@@ -12,8 +12,6 @@
 #include "support/temp_dir.h"
 #include "unit/cli/option_driver.h"
 
-TEST_SUITE_BEGIN("cli.config_secrets");
-
 namespace redlock::cli {
 namespace {
 
@@ -111,5 +109,3 @@ TEST_CASE("no error about a mutated configuration file shows a password") {
 
 }  // namespace
 }  // namespace redlock::cli
-
-TEST_SUITE_END();

@@ -6,8 +6,6 @@
 
 #include "cli/help.h"
 
-TEST_SUITE_BEGIN("cli.help");
-
 namespace redlock::cli {
 namespace {
 

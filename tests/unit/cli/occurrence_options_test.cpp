@@ -9,8 +9,6 @@
 #include "support/wall_time.h"
 #include "unit/cli/option_driver.h"
 
-TEST_SUITE_BEGIN("cli_occurrence");
-
 namespace redlock::cli {
 namespace {
 
@@ -84,5 +82,3 @@ TEST_CASE("the zone of a calendar expression overrides the environment") {
 
 }  // namespace
 }  // namespace redlock::cli
-
-TEST_SUITE_END();

@@ -13,8 +13,6 @@
 #include "support/text.h"
 #include "unit/cli/option_driver.h"
 
-TEST_SUITE_BEGIN("cli.hints");
-
 namespace redlock::cli {
 namespace {
 
@@ -225,5 +223,3 @@ TEST_CASE("no variable pauses, resumes or forgets a job") {
 
 }  // namespace
 }  // namespace redlock::cli
-
-TEST_SUITE_END();

@@ -11,8 +11,6 @@
 #include "support/text.h"
 #include "unit/cli/option_driver.h"
 
-TEST_SUITE_BEGIN("cli.options_error");
-
 namespace redlock::cli {
 namespace {
 

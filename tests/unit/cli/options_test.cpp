@@ -15,8 +15,6 @@
 #include "support/text.h"
 #include "unit/cli/option_driver.h"
 
-TEST_SUITE_BEGIN("cli.options");
-
 namespace redlock::cli {
 namespace {
 

@@ -8,8 +8,6 @@
 #include "support/text.h"
 #include "unit/cli/option_driver.h"
 
-TEST_SUITE_BEGIN("cli_timing_options");
-
 namespace redlock::cli::timing_options {
 namespace {
 
@@ -93,5 +91,3 @@ TEST_CASE("auto is recommended only where it gives a longer TTL that works") {
 
 }  // namespace
 }  // namespace redlock::cli::timing_options
-
-TEST_SUITE_END();

@@ -14,8 +14,6 @@
 #include "support/wall_time.h"
 #include "unit/cli/option_driver.h"
 
-TEST_SUITE_BEGIN("cli_wait_options");
-
 namespace redlock::cli::wait_options {
 namespace {
 
@@ -345,5 +343,3 @@ TEST_CASE("an unresponsive server gets until --max-delay, but at least the defau
 
 }  // namespace
 }  // namespace redlock::cli::wait_options
-
-TEST_SUITE_END();

@@ -13,8 +13,6 @@
 #include "support/redis_server.h"
 #include "unit/client/granting_server.h"
 
-TEST_SUITE_BEGIN("client.connect");
-
 namespace redlock::test {
 namespace {
 

@@ -10,8 +10,6 @@
 #include "support/fake_redis.h"
 #include "support/node_driver.h"
 
-TEST_SUITE_BEGIN("client.reply");
-
 namespace redlock::test {
 namespace {
 

@@ -8,8 +8,6 @@
 #include "support/full_listener.h"
 #include "unit/client/granting_server.h"
 
-TEST_SUITE_BEGIN("client.lease");
-
 namespace redlock::test {
 namespace {
 

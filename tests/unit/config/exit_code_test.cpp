@@ -6,8 +6,6 @@
 
 #include "config/exit_code.h"
 
-TEST_SUITE_BEGIN("config.exit_code");
-
 namespace redlock::config {
 namespace {
 

@@ -8,8 +8,6 @@
 #include "support/lease_driver.h"
 #include "support/ms.h"
 
-TEST_SUITE_BEGIN("core.server_state");
-
 namespace redlock::test {
 namespace {
 

@@ -1,8 +1,6 @@
 // Healing: the key is set on a server that lost it or never had it, but only when that is safe.
 #include "support/lease_driver.h"
 
-TEST_SUITE_BEGIN("core.heal");
-
 namespace redlock::test {
 namespace {
 

@@ -5,8 +5,6 @@
 
 #include "support/supervision_driver.h"
 
-TEST_SUITE_BEGIN("core.keep");
-
 namespace redlock::core {
 namespace {
 
@@ -120,5 +118,3 @@ TEST_CASE("a release after a stop signal is not retried until the lease ends") {
 
 }  // namespace
 }  // namespace redlock::core
-
-TEST_SUITE_END();

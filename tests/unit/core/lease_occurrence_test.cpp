@@ -6,8 +6,6 @@
 
 #include "support/lease_driver.h"
 
-TEST_SUITE_BEGIN("core_occurrence");
-
 namespace redlock::test {
 namespace {
 
@@ -180,5 +178,3 @@ TEST_CASE("a pause on a minority does not make an exhausted occurrence late") {
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

@@ -5,8 +5,6 @@
 
 #include "support/lease_driver.h"
 
-TEST_SUITE_BEGIN("core_pause");
-
 namespace redlock::test {
 namespace {
 
@@ -50,5 +48,3 @@ TEST_CASE("a granted lease ignores the pause when it acquires the remaining serv
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

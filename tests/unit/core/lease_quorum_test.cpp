@@ -1,8 +1,6 @@
 // Voting on several servers: quorums, stragglers and invalid server lists.
 #include "support/lease_driver.h"
 
-TEST_SUITE_BEGIN("core.quorum");
-
 namespace redlock::test {
 namespace {
 

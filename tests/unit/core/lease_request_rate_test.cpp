@@ -10,8 +10,6 @@
 
 #include "core/lease.h"
 
-TEST_SUITE_BEGIN("core.request_rate");
-
 namespace redlock::core {
 namespace {
 
@@ -113,5 +111,3 @@ TEST_CASE("the request rate is bounded for random replies") {
 
 }  // namespace
 }  // namespace redlock::core
-
-TEST_SUITE_END();

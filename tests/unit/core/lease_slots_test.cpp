@@ -1,8 +1,6 @@
 // A lock with several slots: slot selection, the held result, and cleanup when changing slots.
 #include "support/lease_driver.h"
 
-TEST_SUITE_BEGIN("core.slots");
-
 namespace redlock::test {
 namespace {
 
@@ -169,5 +167,3 @@ TEST_CASE("a server gets the acquire immediately after releasing the previous sl
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

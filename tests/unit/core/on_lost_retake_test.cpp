@@ -1,8 +1,6 @@
 // --on-lost retake: a key lost during a lease is reacquired unless there is another holder.
 #include "support/lease_driver.h"
 
-TEST_SUITE_BEGIN("core.retake");
-
 namespace redlock::test {
 namespace {
 
@@ -144,5 +142,3 @@ TEST_CASE("a release during a retake deletes the reacquired key") {
 
 }  // namespace
 }  // namespace redlock::test
-
-TEST_SUITE_END();

@@ -3,8 +3,6 @@
 
 #include "support/supervision_driver.h"
 
-TEST_SUITE_BEGIN("core.outlive");
-
 namespace redlock::core {
 namespace {
 
@@ -47,5 +45,3 @@ TEST_CASE("--max-run still stops the job") {
 
 }  // namespace
 }  // namespace redlock::core
-
-TEST_SUITE_END();

@@ -19,8 +19,6 @@
 #include "support/requirements.h"
 #include "support/wait.h"
 
-TEST_SUITE_BEGIN("guard.enforcer");
-
 namespace redlock::guard {
 namespace {
 

@@ -11,8 +11,6 @@
 #include "guard/environment.h"
 #include "unit/cli/words.h"
 
-TEST_SUITE_BEGIN("guard.environment");
-
 namespace redlock::guard {
 namespace {
 

@@ -9,8 +9,6 @@
 #include "guard/environment.h"
 #include "unit/cli/option_driver.h"
 
-TEST_SUITE_BEGIN("guard.nesting");
-
 namespace redlock::guard {
 namespace {
 
@@ -99,5 +97,3 @@ TEST_CASE("a joined run renews as often as an outer run with --ttl auto") {
 
 }  // namespace
 }  // namespace redlock::guard
-
-TEST_SUITE_END();

@@ -10,8 +10,6 @@
 #include "support/wall_time.h"
 #include "unit/job/nightly_job.h"
 
-TEST_SUITE_BEGIN("job.due_time");
-
 namespace redlock::job::nightly {
 namespace {
 
@@ -772,5 +770,3 @@ TEST_CASE("extreme stored numbers do not overflow") {
 
 }  // namespace
 }  // namespace redlock::job::nightly
-
-TEST_SUITE_END();

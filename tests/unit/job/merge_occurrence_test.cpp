@@ -7,8 +7,6 @@
 #include "support/wall_time.h"
 #include "unit/job/job_copies.h"
 
-TEST_SUITE_BEGIN("job.merge_occurrence");
-
 namespace redlock::job {
 namespace {
 
@@ -123,5 +121,3 @@ TEST_CASE("the history orders the starts, not the clocks of their hosts") {
 
 }  // namespace
 }  // namespace redlock::job
-
-TEST_SUITE_END();

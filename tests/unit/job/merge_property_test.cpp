@@ -14,8 +14,6 @@
 #include "support/wall_time.h"
 #include "unit/job/job_copies.h"
 
-TEST_SUITE_BEGIN("job.merge_property");
-
 namespace redlock::job::merge_property {
 namespace {
 
@@ -344,5 +342,3 @@ TEST_CASE("with one of three servers down and another faulty, --within is right 
 
 }  // namespace
 }  // namespace redlock::job::merge_property
-
-TEST_SUITE_END();

@@ -6,8 +6,6 @@
 #include "support/wall_time.h"
 #include "unit/job/job_copies.h"
 
-TEST_SUITE_BEGIN("job.merge_runs");
-
 namespace redlock::job {
 namespace {
 
@@ -240,5 +238,3 @@ TEST_CASE("a success counts from its end, and a later unrecorded run makes the r
 
 }  // namespace
 }  // namespace redlock::job
-
-TEST_SUITE_END();

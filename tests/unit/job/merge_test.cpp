@@ -4,8 +4,6 @@
 
 #include "unit/job/job_copies.h"
 
-TEST_SUITE_BEGIN("job.merge");
-
 namespace redlock::job {
 namespace {
 
@@ -61,5 +59,3 @@ TEST_CASE("the longest remaining lease among the agreeing servers is reported") 
 
 }  // namespace
 }  // namespace redlock::job
-
-TEST_SUITE_END();

@@ -7,8 +7,6 @@
 #include "support/wall_time.h"
 #include "unit/job/nightly_job.h"
 
-TEST_SUITE_BEGIN("job.missed_times");
-
 namespace redlock::job::nightly {
 namespace {
 
@@ -56,5 +54,3 @@ TEST_CASE("missed times are listed after the history has expired, and counted up
 
 }  // namespace
 }  // namespace redlock::job::nightly
-
-TEST_SUITE_END();

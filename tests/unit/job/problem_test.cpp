@@ -4,8 +4,6 @@
 
 #include "job/problem.h"
 
-TEST_SUITE_BEGIN("job.problem");
-
 namespace redlock::job {
 namespace {
 
@@ -34,5 +32,3 @@ TEST_CASE("a cause determines the exit status only if it prevents a quorum by it
 
 }  // namespace
 }  // namespace redlock::job
-
-TEST_SUITE_END();

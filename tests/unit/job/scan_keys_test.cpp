@@ -2,8 +2,6 @@
 
 #include "job/scan_keys.h"
 
-TEST_SUITE_BEGIN("job.scan_keys");
-
 namespace redlock::job {
 namespace {
 
@@ -34,5 +32,3 @@ TEST_CASE("the count of SCAN is bounded") {
 
 }  // namespace
 }  // namespace redlock::job
-
-TEST_SUITE_END();

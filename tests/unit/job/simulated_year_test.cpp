@@ -43,8 +43,6 @@
 #include "unit/job/stored_pause.h"
 #include "unit/schedule/civil_time.h"
 
-TEST_SUITE_BEGIN("job.year");
-
 namespace redlock::job::simulated_year {
 namespace {
 
@@ -707,5 +705,3 @@ TEST_CASE("in a simulated year, the due time and the listed times follow the fou
 
 }  // namespace
 }  // namespace redlock::job::simulated_year
-
-TEST_SUITE_END();

@@ -13,8 +13,6 @@
 #include "os/cgroup.h"
 #include "support/temp_dir.h"
 
-TEST_SUITE_BEGIN("os.cgroup");
-
 namespace redlock::os {
 namespace {
 
@@ -84,5 +82,3 @@ TEST_CASE("a missing or non-cgroup2 directory is rejected with a remedy") {
 
 }  // namespace
 }  // namespace redlock::os
-
-TEST_SUITE_END();

@@ -11,8 +11,6 @@
 
 #include "os/child_process.h"
 
-TEST_SUITE_BEGIN("os.seccomp");
-
 namespace redlock::os {
 namespace {
 
@@ -49,5 +47,3 @@ TEST_CASE("a call that is fatal under seccomp is detected in a child process") {
 
 }  // namespace
 }  // namespace redlock::os
-
-TEST_SUITE_END();

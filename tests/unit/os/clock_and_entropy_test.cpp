@@ -11,8 +11,6 @@
 #include "support/wait.h"
 #include "support/wall_time.h"
 
-TEST_SUITE_BEGIN("os.clock_entropy");
-
 namespace redlock::os {
 namespace {
 

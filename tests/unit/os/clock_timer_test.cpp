@@ -6,8 +6,6 @@
 #include "base/unique_fd.h"
 #include "os/clock.h"
 
-TEST_SUITE_BEGIN("os.timer");
-
 namespace redlock::os {
 namespace {
 

@@ -12,8 +12,6 @@
 #include "support/forked.h"
 #include "support/temp_dir.h"
 
-TEST_SUITE_BEGIN("os.descriptors");
-
 namespace redlock::os {
 namespace {
 

@@ -4,8 +4,6 @@
 
 #include "os/dns.h"
 
-TEST_SUITE_BEGIN("os.dns");
-
 namespace redlock::os {
 namespace {
 

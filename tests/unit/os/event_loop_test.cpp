@@ -16,8 +16,6 @@
 #include "os/event_loop.h"
 #include "support/forked.h"
 
-TEST_SUITE_BEGIN("os.event_loop");
-
 namespace redlock::os {
 namespace {
 

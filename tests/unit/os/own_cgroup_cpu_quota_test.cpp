@@ -7,8 +7,6 @@
 #include "os/own_cgroup.h"
 #include "support/temp_dir.h"
 
-TEST_SUITE_BEGIN("os.cpu_quota");
-
 namespace redlock::os {
 namespace {
 
@@ -78,5 +76,3 @@ TEST_CASE("malformed quota files are ignored") {
 
 }  // namespace
 }  // namespace redlock::os
-
-TEST_SUITE_END();

@@ -10,8 +10,6 @@
 #include "support/skip.h"
 #include "support/temp_dir.h"
 
-TEST_SUITE_BEGIN("os.own_cgroup");
-
 namespace redlock::os {
 namespace {
 
@@ -125,5 +123,3 @@ TEST_CASE("a cgroup without a writable cgroup.procs is not delegated") {
 
 }  // namespace
 }  // namespace redlock::os
-
-TEST_SUITE_END();

@@ -12,8 +12,6 @@
 #include "support/wait.h"
 #include "unit/os/tree_helpers.h"
 
-TEST_SUITE_BEGIN("os.foreign_children");
-
 namespace redlock::os {
 namespace {
 

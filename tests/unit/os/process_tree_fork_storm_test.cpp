@@ -7,8 +7,6 @@
 #include "support/process.h"
 #include "unit/os/tree_helpers.h"
 
-TEST_SUITE_BEGIN("os.process_tree");
-
 namespace redlock::os {
 namespace {
 

@@ -14,8 +14,6 @@
 #include "support/process.h"
 #include "support/wait.h"
 
-TEST_SUITE_BEGIN("os.process_signal");
-
 namespace redlock::os {
 namespace {
 

@@ -15,8 +15,6 @@
 #include "support/temp_dir.h"
 #include "unit/os/tree_helpers.h"
 
-TEST_SUITE_BEGIN("os.process_tree");
-
 namespace redlock::os {
 namespace {
 

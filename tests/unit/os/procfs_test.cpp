@@ -21,8 +21,6 @@
 #include "support/wait.h"
 #include "unit/os/tree_helpers.h"
 
-TEST_SUITE_BEGIN("os.procfs");
-
 namespace redlock::os {
 namespace {
 

@@ -6,8 +6,6 @@
 
 #include "os/signals.h"
 
-TEST_SUITE_BEGIN("os.signal_name");
-
 namespace redlock::os {
 namespace {
 

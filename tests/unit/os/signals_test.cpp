@@ -14,8 +14,6 @@
 #include "support/forked.h"
 #include "support/temp_dir.h"
 
-TEST_SUITE_BEGIN("os.signals");
-
 namespace redlock::os {
 namespace {
 

@@ -24,8 +24,6 @@
 #include "support/requirements.h"
 #include "support/temp_dir.h"
 
-TEST_SUITE_BEGIN("os.spawn");
-
 namespace redlock::os {
 namespace {
 

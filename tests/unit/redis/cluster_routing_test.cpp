@@ -7,8 +7,6 @@
 #include "support/fake_redis.h"
 #include "support/node_driver.h"
 
-TEST_SUITE_BEGIN("redis.cluster");
-
 namespace redlock::redis {
 namespace {
 
@@ -249,5 +247,3 @@ TEST_CASE("a server without cluster mode is rejected, because two of them could 
 
 }  // namespace
 }  // namespace redlock::redis
-
-TEST_SUITE_END();

@@ -7,8 +7,6 @@
 #include "redis/endpoint.h"
 #include "support/requirements.h"
 
-TEST_SUITE_BEGIN("redis.peer");
-
 namespace redlock::redis {
 namespace {
 

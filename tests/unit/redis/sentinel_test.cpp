@@ -7,8 +7,6 @@
 #include "support/fake_redis.h"
 #include "support/node_driver.h"
 
-TEST_SUITE_BEGIN("redis.sentinel");
-
 namespace redlock::redis {
 namespace {
 
@@ -241,5 +239,3 @@ TEST_CASE("no lock is acquired on a master whose replica is being promoted") {
 
 }  // namespace
 }  // namespace redlock::redis
-
-TEST_SUITE_END();

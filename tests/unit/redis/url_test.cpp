@@ -6,8 +6,6 @@
 #include "redis/url.h"
 #include "support/text.h"
 
-TEST_SUITE_BEGIN("redis.url");
-
 namespace redlock::redis {
 namespace {
 

@@ -5,8 +5,6 @@
 
 #include "report/command_text.h"
 
-TEST_SUITE_BEGIN("report.remote_commands");
-
 namespace redlock::report {
 namespace {
 
@@ -49,5 +47,3 @@ TEST_CASE("other commands get no warning") {
 
 }  // namespace
 }  // namespace redlock::report
-
-TEST_SUITE_END();

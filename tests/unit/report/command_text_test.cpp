@@ -6,8 +6,6 @@
 
 #include "support/text.h"
 
-TEST_SUITE_BEGIN("report.command_text");
-
 namespace redlock::report {
 namespace {
 
@@ -40,5 +38,3 @@ TEST_CASE("an exec error suggests that NAME is missing if NAME is a program") {
 
 }  // namespace
 }  // namespace redlock::report
-
-TEST_SUITE_END();

@@ -5,8 +5,6 @@
 
 #include "report/result_file.h"
 
-TEST_SUITE_BEGIN("report.metric_label");
-
 namespace redlock::report::metric_label_test {
 namespace {
 
@@ -30,5 +28,3 @@ TEST_CASE("control characters and the names of systemd units keep their labels")
 
 }  // namespace
 }  // namespace redlock::report::metric_label_test
-
-TEST_SUITE_END();

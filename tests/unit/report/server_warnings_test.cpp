@@ -3,8 +3,6 @@
 #include "support/lease_driver.h"
 #include "support/text.h"
 
-TEST_SUITE_BEGIN("report.server_warnings");
-
 namespace redlock::test {
 namespace {
 

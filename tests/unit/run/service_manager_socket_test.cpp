@@ -9,8 +9,6 @@
 #include "support/notify_stub.h"
 #include "support/wait.h"
 
-TEST_SUITE_BEGIN("run.notify_socket");
-
 namespace redlock::run {
 namespace {
 

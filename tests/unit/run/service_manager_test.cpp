@@ -15,8 +15,6 @@
 #include "support/notify_stub.h"
 #include "support/text.h"
 
-TEST_SUITE_BEGIN("run.service_manager");
-
 namespace redlock::test {
 namespace {
 

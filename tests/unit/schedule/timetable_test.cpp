@@ -14,8 +14,6 @@
 #include "support/wall_time.h"
 #include "unit/schedule/civil_time.h"
 
-TEST_SUITE_BEGIN("schedule.timetable");
-
 namespace redlock::schedule::timetable_test {
 namespace {
 
@@ -110,5 +108,3 @@ TEST_CASE("an unreadable schedule is a printable error") {
 
 }  // namespace
 }  // namespace redlock::schedule::timetable_test
-
-TEST_SUITE_END();

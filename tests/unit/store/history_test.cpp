@@ -5,8 +5,6 @@
 #include "store/history.h"
 #include "support/wall_time.h"
 
-TEST_SUITE_BEGIN("store.history");
-
 namespace redlock::store {
 namespace {
 
@@ -100,5 +98,3 @@ TEST_CASE("control characters and invalid UTF-8 in a history are escaped") {
 
 }  // namespace
 }  // namespace redlock::store
-
-TEST_SUITE_END();

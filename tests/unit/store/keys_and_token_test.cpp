@@ -7,8 +7,6 @@
 #include "store/token.h"
 #include "support/wall_time.h"
 
-TEST_SUITE_BEGIN("store.keys_and_token");
-
 namespace redlock::store {
 namespace {
 

@@ -8,8 +8,6 @@
 
 #include "store/keys.h"
 
-TEST_SUITE_BEGIN("store.key_property");
-
 namespace redlock::store::key_property {
 namespace {
 
@@ -113,5 +111,3 @@ TEST_CASE("the braces of a prefix and of a name are not mistaken for an added pa
 
 }  // namespace
 }  // namespace redlock::store::key_property
-
-TEST_SUITE_END();

@@ -6,8 +6,6 @@
 #include "store/occurrences.h"
 #include "store/scripts.h"
 
-TEST_SUITE_BEGIN("store.occurrences");
-
 namespace redlock::store {
 namespace {
 
@@ -72,5 +70,3 @@ TEST_CASE("a malformed line invalidates a record, unless another occurrence is r
 
 }  // namespace
 }  // namespace redlock::store
-
-TEST_SUITE_END();

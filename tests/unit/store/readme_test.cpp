@@ -18,8 +18,6 @@
 #include "support/document.h"
 #include "support/wall_time.h"
 
-TEST_SUITE_BEGIN("store.readme");
-
 namespace redlock::store::readme {
 namespace {
 

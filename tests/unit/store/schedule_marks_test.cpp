@@ -4,8 +4,6 @@
 #include "store/schedule_marks.h"
 #include "support/wall_time.h"
 
-TEST_SUITE_BEGIN("store.schedule_marks");
-
 namespace redlock::store {
 namespace {
 
@@ -40,5 +38,3 @@ TEST_CASE("parse_marks reads each mark, and skips malformed and unknown ones") {
 
 }  // namespace
 }  // namespace redlock::store
-
-TEST_SUITE_END();
