@@ -83,7 +83,7 @@ TEST_CASE_FIXTURE(Fixture, "an invalid file is reported with the cause") {
   CHECK(usage_error("ttl = 5s\nresult-file = /a  # ours\n")
             .starts_with(path + ":2: result-file: '#' may be part of the path"));
   CHECK(usage_error("config = x\n").ends_with("a configuration file cannot include another"));
-  CHECK(usage_error("timeout = 5\n").ends_with(phrase::kDidYouMean + "wait?"));
+  CHECK(usage_error("timeout = 5\n").ends_with(test::phrase::kDidYouMean + "wait?"));
   CHECK(usage_error("host = x\n").find("REDLOCK_RUN_REDIS") != std::string::npos);
 }
 
@@ -139,7 +139,7 @@ TEST_CASE_FIXTURE(Fixture, "an error in the file has status 78 and names the fil
   const std::string path = dir.file("redlock-run.conf");
   CHECK(usage_error("\nttl = soon\n").starts_with(path + ":2: ttl: invalid duration ("));
   CHECK(usage_error("ttll = 5\n") ==
-        path + ":1: unknown configuration key; " + phrase::kDidYouMean + "ttl?");
+        path + ":1: unknown configuration key; " + test::phrase::kDidYouMean + "ttl?");
   CHECK(usage_error("ttl 5\n") == path + ":1: syntax error; expected key = value");
   CHECK(usage_error("redis = localhost\n").starts_with(path + ":1: redis: "));
   CHECK(usage_error("prefix = \"app:\"\n").find("without quotes") != std::string::npos);

@@ -37,7 +37,7 @@ TEST_CASE("every action without its dashes gets a hint and remains a valid NAME"
   for (const Option& option : all_options()) {
     if (!option.has(kAction)) continue;
     const std::string name = option.key();
-    const std::string hint = phrase::kDidYouMean + option.name();
+    const std::string hint = test::phrase::kDidYouMean + option.name();
     check_error_hint({name}, hint);
     check_error_hint({name, "--json"}, hint);
     check_error_hint({name, "no-such-program", "--json"}, hint);

@@ -120,10 +120,11 @@ TEST_CASE("an unknown option is reported as typed, without its value") {
 }
 
 TEST_CASE("a similar option is suggested for a typo") {
-  CHECK(contains(option_error({"--tll", "5"}).message, phrase::kDidYouMean + "--ttl?"));
-  CHECK(contains(option_error({"--wiat=5"}).message, phrase::kDidYouMean + "--wait?"));
-  CHECK(contains(option_error({"--maxrun", "5"}).message, phrase::kDidYouMean + "--max-run?"));
-  CHECK(!contains(option_error({"--frobnicate"}).message, phrase::kDidYouMean));
+  CHECK(contains(option_error({"--tll", "5"}).message, test::phrase::kDidYouMean + "--ttl?"));
+  CHECK(contains(option_error({"--wiat=5"}).message, test::phrase::kDidYouMean + "--wait?"));
+  CHECK(
+      contains(option_error({"--maxrun", "5"}).message, test::phrase::kDidYouMean + "--max-run?"));
+  CHECK(!contains(option_error({"--frobnicate"}).message, test::phrase::kDidYouMean));
 }
 
 TEST_CASE("the equivalent is suggested for an option of another Redis client") {
