@@ -75,7 +75,7 @@ TEST_CASE("the zone of a calendar expression overrides the environment") {
     Settings settings;
     settings.schedule = text;
     resolve_occurrence(settings, fake_getenv, from_unix(86'400));
-    CHECK(settings.lock.occurrence.details.due == from_unix(due * 3600));
+    CHECK(settings.lock.occurrence.details.due == from_unix(due * 3600LL));
     CHECK(settings.lock.occurrence.details.zone == (due == 5 ? "America/Lima" : "Asia/Tokyo"));
   }
 }
