@@ -149,13 +149,6 @@ void store_note(Settings& settings, Value value) {
   settings.lock.note = redis::redact_url_passwords(value.text);
 }
 
-void store_config_file(Settings& settings, Value value) {
-  // Reject an empty path: without its file, a run could use other servers or another prefix.
-  if (value.text.empty())
-    value.reject("the path is empty; to read no configuration file, use /dev/null");
-  settings.config_file = value.text;
-}
-
 template <Information information>
 void store_information(Settings& settings, Value) {
   settings.information = information;
@@ -351,7 +344,7 @@ constexpr Option kOptions[] = {
     {kGeneral, "--metrics-file", "FILE", "write Prometheus textfile metrics to FILE",
      store_metrics_file},
     {kGeneral, "--config", "FILE", "read FILE instead of the default configuration",
-     store_config_file, kEarly | kNotInFile | kSafeguard},
+     [](Settings& s, Value v) { s.config_file = v; }, kEarly | kNotInFile | kSafeguard},
     {kGeneral, "-h", "", "show the most common options and exit",
      store_information<Information::short_help>, kInformation},
     {kGeneral, "--help", "", "show all options and exit", store_information<Information::long_help>,

@@ -50,6 +50,30 @@ void store_values(Settings& settings, const OptionValues& given, bool early) {
   }
 }
 
+/// Handles an empty server or --config, which usually comes from an unset variable in a template.
+/// It is reported and ignored if a server is named. Otherwise it is rejected, because the default
+/// server would not exclude the other hosts.
+void check_empty_values(Settings& settings) {
+  const auto is_empty = [](const OptionValue& value) {
+    return value.is_preset() && split_words(value.text).empty();
+  };
+  if (const auto empty = std::ranges::find_if(settings.urls, is_empty);
+      empty != settings.urls.end()) {
+    if (std::ranges::all_of(settings.urls, is_empty)) reject_empty_servers(*empty);
+    settings.warnings.push_back(
+        {LogLevel::error,
+         empty->source + " is empty, so this host may use fewer servers than the others, which can "
+                         "weaken the lock; add the URL, or remove the line"});
+    std::erase_if(settings.urls, is_empty);
+  }
+  if (!settings.config_file || !settings.config_file->text.empty()) return;
+  const std::string text = settings.config_file->source +
+                           ": the path is empty, so no configuration file is read; specify a file, "
+                           "or /dev/null for none";
+  if (settings.urls.empty()) fail(text);
+  settings.warnings.push_back({LogLevel::error, text});
+}
+
 void store_sources(Settings& settings, const std::string& path, config::GetEnv get_env) {
   settings.sources.file = path;
   std::string other = find_default_config(get_env("XDG_CONFIG_HOME"), get_env("HOME"));
@@ -64,12 +88,13 @@ void store_with_presets(Settings& settings, OptionValues& given, config::GetEnv 
   given.merge(environment_values(get_env));
   store_values(settings, given, /*early=*/true);
   const std::string path = settings.config_file
-                               ? *settings.config_file
+                               ? settings.config_file->text
                                : find_default_config(get_env("XDG_CONFIG_HOME"), get_env("HOME"));
   if (!path.empty()) given.merge(file_values(path));
   settings.warnings = empty_variables(given, get_env);
   store_values(settings, given, /*early=*/true);
   store_values(settings, given, /*early=*/false);
+  check_empty_values(settings);
   if (settings.action == config::Action::check) store_sources(settings, path, get_env);
 }
 

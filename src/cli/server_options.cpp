@@ -59,14 +59,6 @@ std::optional<std::string> url_for_connection_string(const OptionValue& value) {
   return value.origin == Origin::file ? start + (sentinel ? "HOST:PORT/MASTER" : "HOST:PORT") : url;
 }
 
-/// Fails for an empty server list, which usually comes from an unset variable in a template. Using
-/// the local server or the rest of a quorum instead would not exclude the other hosts.
-[[noreturn]] void reject_empty_servers(const OptionValue& value) {
-  fail(value.source +
-           " is empty: set it to the server that all hosts share, such as redis://lock-server",
-       value.origin == Origin::file ? config::kExitConfig : config::kExitUsage);
-}
-
 /// Returns one value per server URL, splitting presets at whitespace; by default the local server.
 std::vector<OptionValue> split_urls(const std::vector<OptionValue>& values,
                                     config::GetEnv get_env) {
@@ -81,9 +73,7 @@ std::vector<OptionValue> split_urls(const std::vector<OptionValue>& values,
       urls.push_back(value);
       continue;
     }
-    const std::vector<std::string_view> words = split_words(value.text);
-    if (words.empty()) reject_empty_servers(value);
-    for (const std::string_view url : words)
+    for (const std::string_view url : split_words(value.text))
       urls.push_back({std::string(url), value.origin, value.source});
   }
   if (urls.size() > kMaxServers) {
@@ -157,6 +147,12 @@ redis::Url parse_server(const Settings& settings, const OptionValue& value) {
 }
 
 }  // namespace
+
+void reject_empty_servers(const OptionValue& value) {
+  fail(value.source +
+           " is empty: set it to the server that all hosts share, such as redis://lock-server",
+       value.origin == Origin::file ? config::kExitConfig : config::kExitUsage);
+}
 
 void resolve_servers(Settings& settings, config::GetEnv get_env) {
   redis::ServerConfig& servers = settings.servers;

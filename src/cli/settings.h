@@ -18,7 +18,7 @@ struct CommandLine;
 /// have to be combined with other options.
 struct Settings : config::Config {
   Information information = Information::version;
-  std::optional<std::string> config_file;
+  std::optional<OptionValue> config_file;
   std::string action_source;  ///< the option that selected `action`
   int slots = 1;
 
@@ -45,6 +45,9 @@ struct Settings : config::Config {
   OptionValue sentinel_password_file;
   std::string tls_source;  ///< an option on the command line that requires a TLS server
 };
+
+/// Calls fail() for a `value` that should have named the servers, but is empty.
+[[noreturn]] void reject_empty_servers(const OptionValue& value);
 
 /// Completes `settings.servers`, or calls fail(). Requires `settings.lock.key`. Reads the password
 /// files, so that a wrong path is reported before a server is contacted.

@@ -148,20 +148,28 @@ TEST_CASE_FIXTURE(Fixture, "an error in the file has status 78 and names the fil
   CHECK(usage_error("status = 1\n").starts_with(path + ":1: unknown configuration key"));
 }
 
-TEST_CASE_FIXTURE(Fixture, "an empty server is an error, whatever the other lines contain") {
+TEST_CASE_FIXTURE(Fixture, "an empty server is reported once, and rejected if no other is named") {
   const std::string path = dir.file("redlock-run.conf");
   for (const std::string empty : {"", " \t", "\xC2\xA0", "\"\"", "' '", "\"\" # unset"}) {
     CAPTURE(empty);
     const std::string line = "redis =" + empty + "\n";
     CHECK(usage_error(line).starts_with(path + ":1: redis is empty"));
-    CHECK(
-        usage_error("redis = redis://a\n" + line + line).starts_with(path + ":2: redis is empty"));
+    const config::Config run = options("redis = redis://a\n" + line + line);
+    CHECK(run.servers.urls.size() == 1);
+    REQUIRE(run.warnings.size() == 1);
+    CHECK(run.warnings[0].level == LogLevel::error);
+    CHECK(run.warnings[0].text.starts_with(path + ":2: redis is empty"));
     CHECK(
         usage_error("export REDLOCK_RUN_REDIS=" + empty).starts_with(path + ":1: redis is empty"));
   }
 }
 
-TEST_CASE_FIXTURE(Fixture, "an empty path does not disable the configuration file") {
+TEST_CASE_FIXTURE(Fixture, "an empty path is reported once, and rejected if no server is named") {
+  const config::Config run = options("prefix = unread:\n", {"--config", "", "-r", "redis://a"});
+  CHECK(run.lock.key.get() == "lock:job");
+  REQUIRE(run.warnings.size() == 1);
+  CHECK(run.warnings[0].level == LogLevel::error);
+  CHECK(run.warnings[0].text.starts_with("--config: the path is empty"));
   CHECK(test::contains(std::get<UsageError>(parse("", {"--config", ""})).message,
                        "the path is empty"));
   variables["REDLOCK_RUN_CONFIG"] = "\"\"";

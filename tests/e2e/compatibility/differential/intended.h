@@ -2,7 +2,8 @@
 // if it corrects a wrong result.
 //
 // These corrections are intended too, but the generator does not produce their inputs:
-//   - An empty `redis` line or --config is refused. It selected the local server.
+//   - An empty `redis` line or --config is refused if no server is named. It selected the local
+//     server. If one is named, the job runs as in 1.1.0, with an error; 1.2.0 refused it.
 //   - Errors about the configuration file omit its text, which could be a password.
 //   - A stray comma, plus sign or no-break space no longer changes the day rule of a schedule.
 //   - An occurrence runs despite the REDLOCK_TOKEN of a run that has ended, as a plain run does.
