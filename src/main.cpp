@@ -48,6 +48,7 @@ int print_information(cli::Information what) {
 int report_usage_error(const cli::UsageError& error) {
   Log log("redlock-run", LogLevel::error);
   if (error.json) log.enable_json("");
+  for (const auto& [level, text] : error.warnings) log.write(level, text);
   log.error(error.message);
   const report::RunResult result{{core::Ending::misconfigured}, {error.code}};
   if (error.run) report::write_report_files(*error.run, result, log);

@@ -29,6 +29,7 @@ enum OptionTrait : unsigned {
   kRejectsVariable = 1U << 11U,  ///< like kNoPreset, but its variable is an error unless overridden
   kSafeguard = 1U << 12U,  ///< the default can weaken the lock, so an empty variable is reported
   kMayHavePassword = 1U << 13U,  ///< messages never show a password in the value
+  kMayBeMonths = 1U << 14U,      ///< a duration of a few months is plausible
 };
 
 struct Option {

@@ -3,10 +3,12 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cstdint>
 #include <string_view>
 #include <utility>
 
 #include "base/assert.h"
+#include "base/duration.h"
 #include "base/printable.h"
 #include "base/text.h"
 #include "base/wall_time.h"
@@ -35,6 +37,25 @@ void report_overridden(Settings& settings, const Option& option,
            printable(redis::redact_url_passwords(last)))});
 }
 
+/// Reports a duration with the unit M, which means months but is usually a mistake for minutes.
+void report_months(Settings& settings, const Option& option, const OptionValue& value) {
+  constexpr std::int64_t kMsPerDay = 86'400'000;
+  // This covers a quarterly job, but not 5M, which is a common number of minutes.
+  constexpr std::int64_t kMaxPlausibleDays = 150;
+  const std::size_t unit = value.text.find('M');
+  if (option.value_name != "DUR" || unit == std::string::npos) return;
+  const std::int64_t days = parse_duration(value.text).value_or(Duration()).ms() / kMsPerDay;
+  if (days <= (option.has(kMayBeMonths) ? kMaxPlausibleDays : 0)) return;
+  const auto with_unit = [&](const char* name) {
+    return std::string(value.text).replace(unit, 1, name);
+  };
+  settings.warnings.push_back(
+      {LogLevel::error,
+       fmt::format(
+           "{}: {} is {} days, because M means months; write {} for minutes, or {} for months",
+           value.source, value.text, days, with_unit("m"), with_unit("months"))});
+}
+
 void store_values(Settings& settings, const OptionValues& given, bool early) {
   for (const auto& [option, values] : given) {
     if (option->has(kEarly) != early) continue;
@@ -44,7 +65,9 @@ void store_values(Settings& settings, const OptionValues& given, bool early) {
         value.reject(
             fmt::format("not supported as a variable; use {} on the command line", option->name()));
       }
-      if (option->has(kRepeatable) || &value == &values.back()) option->store(settings, value);
+      if (!option->has(kRepeatable) && &value != &values.back()) continue;
+      report_months(settings, *option, value);
+      option->store(settings, value);
     }
     if (option->has(kSelectsWork)) report_overridden(settings, *option, values);
   }
@@ -250,7 +273,8 @@ std::variant<config::Config, Information, UsageError> parse_options(
     }
   } catch (const UsageError& error) {
     return UsageError{error.code, redact_input(error.message, args), settings.output.json,
-                      identifies_run ? std::make_shared<config::Config>(settings) : nullptr};
+                      identifies_run ? std::make_shared<config::Config>(settings) : nullptr,
+                      settings.warnings};
   }
   return config::Config(std::move(settings));
 }

@@ -22,6 +22,8 @@ struct UsageError {
   /// For an error found after the options and NAME of a run were accepted: a Config in which only
   /// the name, the key and `output` are valid, which is enough to update the report files.
   std::shared_ptr<const config::Config> run = {};
+  /// The messages about the input that was accepted before the error. They may explain it.
+  std::vector<config::Config::Warning> warnings = {};
 };
 
 /// Parses and validates the arguments. Options end at NAME; the rest, after one optional `--`, is

@@ -46,6 +46,13 @@ TEST_CASE("a relative path as NAME causes a warning and keeps its key") {
   }
 }
 
+TEST_CASE("if a number of months is rejected, the first message explains the unit") {
+  RedisServer server;
+  const ProcessResult result = redlock(server, {"-q", "--ttl", "5M", "job", "true"}).run();
+  CHECK_EXIT(result, exit_with(64));
+  CHECK(result.err.starts_with("redlock-run: --ttl: 5M is 152 days, because M means months"));
+}
+
 TEST_CASE("an empty password in a URL is no password") {
   RedisServer open;
   CHECK_EXIT(redlock({"-r", open.url(":"), "job", "true"}).run(), exit_with(0));

@@ -105,6 +105,30 @@ TEST_CASE("an overridden schedule or ID is reported as an error, unless it is th
   }
 }
 
+TEST_CASE("the unit M means months, and is reported as an error unless that is plausible") {
+  const auto check_of = [](const char* option, const char* value) {
+    return Words{"--history", option, value};
+  };
+  check_input_warning(check_of("--overdue", "15M"), LogLevel::error,
+                      "--overdue: 15M is 456 days, because M means months; write 15m for minutes, "
+                      "or 15months for months");
+  CHECK(accepted_config(check_of("--overdue", "15M")).inspect.overdue ==
+        accepted_config(check_of("--overdue", "15months")).inspect.overdue);
+  for (const Words& args :
+       {check_of("--overdue", "1M"), check_of("--within", "5M"), Words{"--pause", "30M", "job"},
+        Words{"-w", "1M", "job", "true"}, Words{"--max-run", "1h30M", "job", "true"},
+        Words{"--connect-timeout", "2M", "job", "true"},
+        Words{"--schedule", "@daily", "--max-delay", "10M", "job", "true"}}) {
+    check_input_warning(args, LogLevel::error, "M means months");
+  }
+  for (const Words& args :
+       {check_of("--overdue", "15m"), check_of("--overdue", "15months"), check_of("--within", "4M"),
+        Words{"--history", "--overdue", "1h", "--remind", "1M"}, Words{"--pause", "2M", "job"},
+        Words{"--note", "15M", "job", "true"}, Words{"-w", "1M", "-w", "1m", "job", "true"}}) {
+    CHECK(accepted_config(args).warnings.empty());
+  }
+}
+
 TEST_CASE("an unknown variable is an error, unless a container platform or image may have set it") {
   const auto messages_for = [](const char* rest) {
     std::string entry = std::string(kVariablePrefix) + rest;

@@ -4,6 +4,7 @@
 // These corrections are intended too, but the generator does not produce their inputs:
 //   - An empty `redis` line or --config is refused if no server is named. It selected the local
 //     server. If one is named, the job runs as in 1.1.0, with an error; 1.2.0 refused it.
+//   - An implausible duration with the unit M is reported. It still means months.
 //   - Errors about the configuration file omit its text, which could be a password.
 //   - A stray comma, plus sign or no-break space no longer changes the day rule of a schedule.
 //   - An occurrence runs despite the REDLOCK_TOKEN of a run that has ended, as a plain run does.
