@@ -41,7 +41,9 @@ std::string unescape(std::string arg) {
 /// The message for an unknown option. It omits any attached value, which could be a password.
 std::string unknown_option(const std::string& arg) {
   const std::string name = unescape(arg).substr(0, arg.starts_with("--") ? arg.find('=') : 2);
-  const std::string hint = suggest(name, name, Origin::command_line);
+  if (const std::string_view error = flock_option_error(name); !error.empty())
+    return std::string(error);
+  const std::string hint = suggest(name, Origin::command_line);
   return "unknown option " + name + (hint.empty() ? "; see --help" : hint);
 }
 

@@ -131,7 +131,7 @@ const Option& option_for(const ConfigLine& line) {
       return option;
   }
   fail(fmt::format("{}: unknown configuration key{}", line.location,
-                   suggest(line.key, "--" + line.key, Origin::file)),
+                   suggest("--" + line.key, Origin::file)),
        config::kExitConfig);
 }
 

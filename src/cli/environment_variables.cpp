@@ -86,7 +86,7 @@ std::vector<config::Config::Warning> unknown_variables(char* const* environment)
     const std::string key = normalize_key(name);
     warnings.push_back({is_harmless ? LogLevel::warning : LogLevel::error,
                         fmt::format("{}: unknown variable, ignored{}", printable(name),
-                                    suggest(name, "--" + key, Origin::environment))});
+                                    suggest("--" + key, Origin::environment))});
   }
   return warnings;
 }

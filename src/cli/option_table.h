@@ -66,8 +66,11 @@ std::span<const Option> all_options();
 /// The values of each option that was given. Iteration is in table order.
 using OptionValues = std::map<const Option*, std::vector<OptionValue>>;
 
-/// A suffix such as "; did you mean --ttl?" for the unknown name `typed`, or an empty string.
-/// `as_option` is the same name in command-line form.
-std::string suggest(std::string_view typed, std::string_view as_option, Origin origin);
+/// A suffix such as "; did you mean --ttl?" for an unknown name, or an empty string. `as_option` is
+/// that name in command-line form.
+std::string suggest(std::string_view as_option, Origin origin);
+
+/// The message for an option of flock(1) that cannot precede NAME; empty for any other `option`.
+std::string_view flock_option_error(std::string_view option);
 
 }  // namespace redlock::cli

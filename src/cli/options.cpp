@@ -215,11 +215,18 @@ std::string user_shell(config::GetEnv get_env) {
 std::vector<std::string> extract_command(CommandLine& line, config::GetEnv get_env) {
   std::vector<std::string> args = std::move(line.rest);
   if (!args.empty() && (args.front() == "-c" || args.front() == "--command")) {
-    if (args.size() != 2) fail(args.front() + " takes exactly one argument, the shell command");
+    if (args.size() != 2)
+      fail(args.front() + " takes exactly one argument, the shell command; put it in quotes");
     return {user_shell(get_env), "-c", args[1]};
   }
   if (!args.empty() && args.front() == "--") args.erase(args.begin());
-  if (args.empty()) fail(fmt::format("COMMAND is missing: '{}' was parsed as NAME", *line.name));
+  if (args.empty()) {
+    const char* const hint = parse_integer<unsigned>(*line.name)
+                                 ? ", because there is no descriptor form as in flock; see \"Shell "
+                                   "scripts\" in redlock-run-recipes(7)"
+                                 : "";
+    fail(fmt::format("COMMAND is missing: '{}' was parsed as NAME{}", *line.name, hint));
+  }
   if (args.front().empty()) fail("COMMAND is an empty string");
   return args;
 }

@@ -1,49 +1,59 @@
 // Hints for unknown options, variables and configuration keys.
-#include <algorithm>
 #include <cstddef>
-#include <numeric>
+#include <span>
 #include <utility>
 #include <vector>
 
 #include "base/text.h"
 #include "cli/option_table.h"
+#include "cli/presets.h"
 
 namespace redlock::cli {
 namespace {
 
+using Hint = std::pair<std::string_view, std::string_view>;
+
 /// Advice for options of other tools, and for our own options in the wrong place.
-constexpr std::pair<std::string_view, std::string_view> kHints[] = {
-    {"--host,--hostname,--port,-p,--url,--server,--servers",
+constexpr Hint kHints[] = {
+    {"--host,--hostname,--port,-p,--url,--server,--servers,--redis-url,--redis-host,--redis-port",
      "use -r redis://HOST:PORT or REDLOCK_RUN_REDIS"},
-    {"--password,--pass,-a,--auth", "use --password-file FILE or REDLOCK_RUN_PASSWORD"},
-    {"-c,--command", "-c goes after NAME, as in: redlock-run job -c 'a && b'"},
-    {"-s,--shared", "locks are exclusive; use --slots N to allow N concurrent holders"},
-    {"-u,--unlock", "the lock is released when COMMAND exits; use --break NAME to force a release"},
+    {"--password,--pass,-a,--auth,--redis-password",
+     "use --password-file FILE or REDLOCK_RUN_PASSWORD"},
+    {"--cron", "use --schedule EXPR on the command line"},
     {"--config", "a configuration file cannot include another"},
     {"-=", "a flag takes no value"},  // the remainder of `-q=1`
 };
+
+/// Complete messages for the options of flock(1) that cannot precede NAME.
+constexpr Hint kFlockErrors[] = {
+    {"-c,--command", "-c goes after NAME, as in: redlock-run job -c 'a && b'"},
+    // Do not suggest --slots: its holders do not exclude a run without it.
+    {"-s,--shared", "there is no shared lock; omit -s or --shared to take the exclusive lock"},
+    {"-u,--unlock",
+     "there is no descriptor form, and therefore no -u or --unlock: the lock is released when "
+     "COMMAND exits; see \"Shell scripts\" in redlock-run-recipes(7), or use --break NAME to "
+     "remove the lock of another run"},
+};
+
+std::string_view find_hint(std::span<const Hint> hints, std::string_view option) {
+  for (const auto& [names, hint] : hints) {
+    if (in_comma_list(option, names)) return hint;
+  }
+  return {};
+}
 
 std::string spelling(const Option& option, Origin origin) {
   if (origin == Origin::command_line) return option.name();
   return origin == Origin::file ? option.key() : option.variable();
 }
 
-/// The Damerau-Levenshtein distance (optimal string alignment).
-std::size_t edit_distance(std::string_view a, std::string_view b) {
-  std::vector<std::size_t> before;
-  std::vector<std::size_t> last(b.size() + 1);
-  std::iota(last.begin(), last.end(), std::size_t{0});
-  for (std::size_t i = 1; i <= a.size(); ++i) {
-    std::vector<std::size_t> row(b.size() + 1, i);
-    for (std::size_t j = 1; j <= b.size(); ++j) {
-      const std::size_t change = a[i - 1] == b[j - 1] ? 0 : 1;
-      row[j] = std::min({last[j] + 1, row[j - 1] + 1, last[j - 1] + change});
-      const bool swapped = i > 1 && j > 1 && a[i - 1] == b[j - 2] && a[i - 2] == b[j - 1];
-      if (swapped) row[j] = std::min(row[j], before[j - 2] + 1);
-    }
-    before = std::exchange(last, std::move(row));
-  }
-  return last.back();
+/// Whether `a` and `b` are equal except for one wrong, missing or extra character, or one swap of
+/// neighbors. With two such edits, many unrelated words would match, such as `force` and `forget`.
+bool is_typo(std::string_view a, std::string_view b) {
+  for (; !a.empty() && !b.empty() && a.front() == b.front(); b.remove_prefix(1)) a.remove_prefix(1);
+  for (; !a.empty() && !b.empty() && a.back() == b.back(); b.remove_suffix(1)) a.remove_suffix(1);
+  if (a.size() <= 1 && b.size() <= 1) return true;
+  return a.size() == 2 && b.size() == 2 && a[0] == b[1] && a[1] == b[0];
 }
 
 /// The long options, variables or configuration keys to suggest, depending on `origin`.
@@ -60,24 +70,36 @@ std::vector<std::string> known_names(Origin origin) {
   return names;
 }
 
+/// The only known name that `key` mistypes or, failing that, abbreviates; otherwise empty.
+std::string similar_name(const std::string& key, Origin origin) {
+  constexpr std::size_t kMinAbbreviation = 3;
+  std::vector<std::string> mistyped;
+  std::vector<std::string> abbreviated;
+  for (const std::string& name : known_names(origin)) {
+    const std::string known = normalize_key(name);
+    if (is_typo(key, known)) mistyped.push_back(name);
+    if (key.size() >= kMinAbbreviation && known.starts_with(key)) abbreviated.push_back(name);
+  }
+  const std::vector<std::string>& found = mistyped.empty() ? abbreviated : mistyped;
+  return found.size() == 1 ? found.front() : "";
+}
+
 }  // namespace
 
-std::string suggest(std::string_view typed, std::string_view as_option, Origin origin) {
-  for (const auto& [names, hint] : kHints) {
-    if (in_comma_list(as_option, names)) return std::string("; ").append(hint);
+std::string_view flock_option_error(std::string_view option) {
+  return find_hint(kFlockErrors, option);
+}
+
+std::string suggest(std::string_view as_option, Origin origin) {
+  for (const std::string_view hint :
+       {find_hint(kHints, as_option), flock_option_error(as_option)}) {
+    if (!hint.empty()) return std::string("; ").append(hint);
   }
   for (const Option& option : all_options()) {
     if (origin != Origin::command_line && option.name() == as_option && !option.is_presettable())
       return "; this option is valid only on the command line";
   }
-  std::string best;
-  std::size_t limit = typed.size() / 3 + 1;
-  for (const std::string& name : known_names(origin)) {
-    const std::size_t distance = edit_distance(typed, name);
-    if (distance >= std::min(limit, name.size())) continue;
-    limit = distance;
-    best = name;
-  }
+  std::string best = similar_name(normalize_key(as_option), origin);
   // For an alias, suggest the main name, because aliases are valid only on the command line.
   for (const Option& option : all_options()) {
     if (as_option != option.name() && in_comma_list(as_option, option.names))

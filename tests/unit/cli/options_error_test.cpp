@@ -124,7 +124,17 @@ TEST_CASE("a similar option is suggested for a typo") {
   CHECK(contains(option_error({"--wiat=5"}).message, test::phrase::kDidYouMean + "--wait?"));
   CHECK(
       contains(option_error({"--maxrun", "5"}).message, test::phrase::kDidYouMean + "--max-run?"));
-  CHECK(!contains(option_error({"--frobnicate"}).message, test::phrase::kDidYouMean));
+  CHECK(contains(option_error({"--sched"}).message, test::phrase::kDidYouMean + "--schedule?"));
+  CHECK(contains(option_error({"--MAX_RUN"}).message, test::phrase::kDidYouMean + "--max-run?"));
+}
+
+TEST_CASE("no option is suggested for a different word or an ambiguous abbreviation") {
+  for (const std::string name :
+       {"--frobnicate", "--force", "--dry-run", "--retries", "--max-hold", "--min-delay",
+        "--secure", "--unpause", "--test", "--tls", "--once", "--max"}) {
+    CHECK(option_error({name}).message == "unknown option " + name + "; see --help");
+  }
+  CHECK(contains(option_error({"--cron"}).message, "use --schedule"));
 }
 
 TEST_CASE("the equivalent is suggested for an option of another Redis client") {
@@ -134,9 +144,25 @@ TEST_CASE("the equivalent is suggested for an option of another Redis client") {
 }
 
 TEST_CASE("an alternative is suggested for an unsupported flock option") {
-  CHECK(contains(option_error({"-s"}).message, "--slots"));
+  for (const char* const option : {"-s", "--shared", "-ns"}) {
+    const std::string message = option_error({option}).message;
+    CHECK(message.starts_with("there is no shared lock; omit"));
+    CHECK(!contains(message, "--slots"));
+  }
   CHECK(contains(option_error({"--unlock"}).message, "--break"));
-  CHECK(contains(option_error({"--command", "a b"}).message, "-c goes after NAME"));
+  for (const char* const option : {"-c", "--command"})
+    CHECK(option_error({option, "a b"}).message.starts_with("-c goes after NAME"));
+}
+
+TEST_CASE("the descriptor form of flock is refused with a reference to the recipe") {
+  for (const Words& args :
+       {Words{"9"}, Words{"-n", "9"}, Words{"-u", "9"}, Words{"-x", "-w", "5", "200"}}) {
+    const UsageError error = usage_error(args);
+    CHECK(error.code == 64);
+    CHECK(contains(error.message, "there is no descriptor form"));
+    CHECK(contains(error.message, "\"Shell scripts\" in redlock-run-recipes(7)"));
+  }
+  CHECK(!contains(usage_error({"job"}).message, "descriptor"));
 }
 
 TEST_CASE("a misplaced URL or an option with a Unicode dash is not accepted as NAME") {
