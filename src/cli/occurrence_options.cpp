@@ -1,5 +1,6 @@
 // Combines --once-for, --schedule, --attempts and --max-delay with the other options.
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include <utility>
 
@@ -21,9 +22,22 @@ T value_or_fail(Result<T> result) {
   return std::move(result).value();
 }
 
+/// Whether `text` is what remains of a cron expression without quotes: its minute field, or the
+/// file name that the shell has substituted for a `*`.
+bool is_first_cron_field(const std::string& text) {
+  return schedule::parse_schedule(text + " * * * *").ok() || ::access(text.c_str(), F_OK) == 0;
+}
+
 void apply_schedule(config::LockConfig& lock, const std::string& text, config::GetEnv get_env,
                     WallTime now) {
-  const auto [expression, own_zone] = value_or_fail(schedule::parse_schedule(text));
+  const Result<schedule::ParsedSchedule> parsed = schedule::parse_schedule(text);
+  if (!parsed && is_first_cron_field(text)) {
+    fail(
+        fmt::format("--schedule: the expression ends after '{}'; put all five fields in quotes, as "
+                    "in --schedule '30 2 * * *'",
+                    text));
+  }
+  const auto [expression, own_zone] = value_or_fail(parsed);
   // Use the time zone in the expression if it has one, and otherwise CRON_TZ.
   const char* const cron_tz = own_zone.empty() ? get_env("CRON_TZ") : own_zone.c_str();
   const schedule::UtcOffset zone =

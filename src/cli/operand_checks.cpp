@@ -7,11 +7,14 @@
 #include <string>
 #include <string_view>
 
+#include "base/assert.h"
 #include "base/files.h"
 #include "base/text.h"
 #include "cli/command_line.h"
 #include "cli/settings.h"
 #include "redis/url.h"
+#include "schedule/syntax.h"
+#include "schedule/time_zone.h"
 
 namespace redlock::cli {
 namespace {
@@ -160,10 +163,52 @@ void check_name(Settings& settings, const CommandLine& line) {
   }
 }
 
+bool has_separator(const CommandLine& line) {
+  return !line.rest.empty() && in_comma_list(line.rest.front(), "--,-c,--command");
+}
+
+/// Whether `text` is a valid schedule. Its zone must have a file, because a name such as `web1` is
+/// also a valid POSIX TZ string.
+bool is_schedule(const std::string& text) {
+  const Result<schedule::ParsedSchedule> parsed = schedule::parse_schedule(text);
+  if (!parsed) return false;
+  const std::string& zone = parsed.value().zone;
+  return zone.empty() || schedule::is_utc_name(zone) ||
+         schedule::read_zone_file(schedule::zone_path(zone)).ok();
+}
+
 }  // namespace
 
+void check_schedule_quotes(Settings& settings, const CommandLine& line,
+                           const std::vector<std::string>& args) {
+  const bool is_run = settings.action == config::Action::run;
+  const bool has_only_name =
+      is_run ? has_separator(line) : line.rest.empty() && settings.action != config::Action::check;
+  if (!settings.schedule || has_only_name || !is_schedule(*settings.schedule)) return;
+  std::string text = *settings.schedule;
+  auto next = std::ranges::find_if(
+      args, [&text](const std::string& arg) { return arg == text || arg == "--schedule=" + text; });
+  RR_ASSERT(next != args.end());
+  std::string longest;
+  // The longest expression is that of cron, with one word for each field.
+  for (std::size_t words = 1; words < schedule::kFieldCount && ++next != args.end(); ++words) {
+    text.append(" ").append(*next);
+    if (is_schedule(text)) longest = text;
+  }
+  if (longest.empty()) return;
+  settings.has_unquoted_schedule = true;
+  settings.warnings.push_back(
+      {LogLevel::error, fmt::format("--schedule: the expression ends after '{}'; put all of it in "
+                                    "quotes, as in --schedule '{}'{}",
+                                    *settings.schedule, longest,
+                                    is_run ? fmt::format(", or put -- after '{}' if that is NAME",
+                                                         line.name.value_or(""))
+                                           : "")});
+}
+
 void check_operands(Settings& settings, const CommandLine& line, config::GetEnv get_env) {
-  if (line.rest.empty() || !in_comma_list(line.rest.front(), "--,-c,--command")) {
+  settings.tree.follows_separator = has_separator(line);
+  if (!settings.tree.follows_separator) {
     check_subcommand(settings, line, get_env("PATH"));
     check_misplaced_option(line, get_env("PATH"));
   }

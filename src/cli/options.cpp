@@ -261,6 +261,7 @@ std::variant<config::Config, Information, UsageError> parse_options(
     if (line.information != nullptr) return requested_information(settings, line);
     if (!line.errors.empty()) fail(line.errors.front());
     store_with_presets(settings, line.values, get_env);
+    check_schedule_quotes(settings, line, args);
     check_action(settings, line);
     resolve_name(settings, line.name);
     identifies_run = settings.action == config::Action::run && !line.rest.empty();

@@ -63,6 +63,11 @@ void resolve_timing(Settings& settings);
 /// The limits of a run that starts at `now`. The servers and the occurrence must be resolved.
 core::WaitLimits wait_limits(const Settings& settings, WallTimeMs now);
 
+/// Adds to `settings.warnings` if the arguments after the value of --schedule continue its
+/// expression, unless `line` shows that the only such argument is NAME.
+void check_schedule_quotes(Settings& settings, const CommandLine& line,
+                           const std::vector<std::string>& args);
+
 /// Checks the operands of a run; `line` must have a NAME. Calls fail() only if COMMAND could not be
 /// executed anyway, and otherwise adds to `settings.warnings`.
 void check_operands(Settings& settings, const CommandLine& line, config::GetEnv get_env);

@@ -123,6 +123,8 @@ struct LockConfig {
 struct TreeConfig {
   /// COMMAND and its arguments, unmodified. Not empty for Action::run.
   std::vector<std::string> command;
+  /// Whether `--` or -c follows NAME, which shows that NAME was not omitted.
+  bool follows_separator = false;
   /// Whether -k was given. Only then does SIGKILL also follow a forwarded signal.
   bool kill_after_given = false;
   int stop_signal = SIGTERM;
@@ -190,6 +192,8 @@ struct Config {
     std::string text;
   };
   std::vector<Warning> warnings;
+  /// NAME is evidently a part of the schedule, whose quotes are missing.
+  bool has_unquoted_schedule = false;
   Sources sources;
 };
 

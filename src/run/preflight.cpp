@@ -1,9 +1,12 @@
 #include "run/preflight.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <functional>
 #include <string>
 
+#include "base/files.h"
 #include "client/batch_client.h"
 #include "guard/nesting.h"
 #include "job/read_job.h"
@@ -61,15 +64,24 @@ std::string resolve_exec_error(const config::Config& config, const job::Job& job
   // Check again, because such a deployment may have finished since the first check.
   const int error = predict_exec_error(config.tree.command.front());
   if (error == 0) return kProceed;
-  record_first_failure(config, job, error, client);
+  // Do not store a job under a mistaken NAME, because it would stay overdue.
+  if (!config.has_unquoted_schedule) record_first_failure(config, job, error, client);
   return kFail;
 }
 
+/// The message for an `error` of exec. If NAME may have been omitted, it begins with that cause.
+std::string exec_problem(const config::Config& config, int error) {
+  std::string text = report::exec_error_text(config.tree.command.front(), error, LockName());
+  const std::string& name = config.lock.name.get();
+  if (config.tree.follows_separator || !is_program(name, config::get_process_env("PATH")))
+    return text;
+  return fmt::format("is NAME missing? The program '{}' was parsed as NAME; {}", name, text);
+}
+
 StepResult check_command(const config::Config& config, ProcessContext& context, Log& log) {
-  const std::string& command = config.tree.command.front();
-  const int error = predict_exec_error(command);
+  const int error = predict_exec_error(config.tree.command.front());
   if (error == 0) return std::nullopt;
-  const std::string problem = report::exec_error_text(command, error, config.lock.name);
+  const std::string problem = exec_problem(config, error);
   const std::string result =
       query_job(config, context, std::bind_front(resolve_exec_error, std::cref(config)));
   if (result == kProceed) {

@@ -21,6 +21,23 @@ TEST_CASE("a misplaced option or action is reported before any key is written") 
   CHECK(server.keys().empty());
 }
 
+TEST_CASE("a schedule without quotes is reported first, and no job is stored") {
+  RedisServer server;
+  const ProcessResult result =
+      redlock(server, {"-q", "--schedule", "Mon", "02:30", "nightly", "--", "true"}).run();
+  CHECK_EXIT(result, exit_with(127));
+  CHECK(result.err.starts_with("redlock-run: 02:30: --schedule: the expression ends after 'Mon'"));
+  CHECK(server.keys().empty());
+}
+
+TEST_CASE("an omitted NAME is reported before the error that it causes") {
+  RedisServer server;
+  const ProcessResult result = redlock(server, {"sleep", "1"}).run();
+  CHECK_EXIT(result, exit_with(127));
+  CHECK(result.err.starts_with("redlock-run: sleep: is NAME missing?"));
+  CHECK(!contains(redlock(server, {"sleep", "--", "1"}).run().err, "NAME"));
+}
+
 TEST_CASE("a lock named after an action runs COMMAND with a warning that -q suppresses") {
   RedisServer server;
   const ProcessResult result = redlock(server, {"status", "env"}).run();

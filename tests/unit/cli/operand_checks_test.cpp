@@ -105,6 +105,36 @@ TEST_CASE("an overridden schedule or ID is reported as an error, unless it is th
   }
 }
 
+TEST_CASE("a calendar expression without quotes is reported as an error, and keeps its meaning") {
+  const std::pair<Words, std::string> rows[] = {
+      {{"--schedule", "Mon", "02:30", "job", "--", "true"}, "Mon 02:30"},
+      {{"--schedule=Mon..Fri", "02:30", "UTC", "job", "true"}, "Mon..Fri 02:30 UTC"},
+      {{"--schedule", "*-*-*", "02:30", "job", "-c", "true"}, "*-*-* 02:30"},
+      {{"--schedule", "Mon 02:30", "Europe/Berlin", "job", "true"}, "Mon 02:30 Europe/Berlin"},
+      {{"--schedule", "1-5", "*", "*", "*", "*", "job", "true"}, "1-5 * * * *"}};
+  for (const auto& [args, expression] : rows)
+    check_input_warning(args, LogLevel::error, "in quotes, as in --schedule '" + expression + "'");
+  CHECK(accepted_config(rows[0].first).lock.name.get() == "02:30");
+  for (const Words& args : {Words{"--forget", "job", "--schedule", "Mon", "02:30"},
+                            Words{"--check", "--schedule", "Mon", "02:30"},
+                            Words{"--schedule", "Mon", "02:30", "-q", "job", "true"}}) {
+    CHECK(test::contains(usage_error(args).warnings.at(0).text, "'Mon 02:30'"));
+  }
+  for (const Words& args : {Words{"--schedule", "Mon", "02:30", "--", "true"},
+                            Words{"--schedule", "daily", "UTC", "-c", "true"},
+                            Words{"--schedule", "daily", "web1", "true"},
+                            Words{"--status", "--schedule", "daily", "UTC"}}) {
+    CHECK(accepted_config(args).warnings.empty());
+  }
+}
+
+TEST_CASE("a cron expression without quotes is rejected, also if the shell has expanded it") {
+  const test::TempDir dir;
+  for (const std::string& first : Words{"30", "*/5", "1-59/2", dir.write("notes", "")})
+    check_error_hint({"--schedule", first, "2", "a", "b", "c", "job", "true"},
+                     "all five fields in quotes");
+}
+
 TEST_CASE("the unit M means months, and is reported as an error unless that is plausible") {
   const auto check_of = [](const char* option, const char* value) {
     return Words{"--history", option, value};

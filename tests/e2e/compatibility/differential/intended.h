@@ -5,6 +5,7 @@
 //   - An empty `redis` line or --config is refused if no server is named. It selected the local
 //     server. If one is named, the job runs as in 1.1.0, with an error; 1.2.0 refused it.
 //   - An implausible duration with the unit M is reported. It still means months.
+//   - A schedule without quotes is reported, and stores no job if COMMAND cannot be executed.
 //   - Errors about the configuration file omit its text, which could be a password.
 //   - A stray comma, plus sign or no-break space no longer changes the day rule of a schedule.
 //   - An occurrence runs despite the REDLOCK_TOKEN of a run that has ended, as a plain run does.
