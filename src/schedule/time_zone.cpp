@@ -26,9 +26,8 @@ Result<std::string> system_zone() {
   const std::string target = read_symlink(kSystemZoneFile);
   if (target.empty() ? ::access(kSystemZoneFile, F_OK) != 0 : target.ends_with("/UTC"))
     return std::string(kUtcRule);
-  return Error{
-      fmt::format("cannot read the system time zone ({}: {}); install tzdata or set CRON_TZ",
-                  kSystemZoneFile, file.error().message)};
+  return Error{fmt::format("cannot read the system time zone ({}: {}); {}, or set CRON_TZ",
+                           kSystemZoneFile, file.error().message, missing_zone_remedy())};
 }
 
 Result<std::string> named_zone(std::string_view variable, std::string_view name) {
@@ -39,10 +38,9 @@ Result<std::string> named_zone(std::string_view variable, std::string_view name)
   const Result<std::string> file = read_zone_file(path);
   if (file) return path;
   if (is_posix_tz(name)) return std::string(name);
-  return Error{
-      fmt::format("unknown time zone '{}' in {} ({}: {}); use a name such as Europe/Berlin, which "
-                  "requires tzdata, or a POSIX TZ string",
-                  printable(name), variable, printable(path), file.error().message)};
+  return Error{fmt::format(
+      "unknown time zone '{}' in {} ({}: {}); check the name, or {}; a POSIX TZ string also works",
+      printable(name), variable, printable(path), file.error().message, missing_zone_remedy())};
 }
 
 }  // namespace
@@ -63,6 +61,14 @@ Result<std::string> read_zone_file(const std::string& path) {
   Result<std::string> content = read_small_file(path, kMaxZoneFileBytes);
   if (content && !content.value().starts_with("TZif")) return Error{"not a time zone file"};
   return content;
+}
+
+const char* missing_zone_remedy() {
+  if (!is_regular_file(zone_path("America/New_York"))) return "install tzdata";
+  // Debian 13 and Ubuntu 24.04 have moved the old names to a separate package.
+  if (!is_regular_file(zone_path("US/Eastern")))
+    return "install tzdata-legacy for old names such as US/Eastern";
+  return "update tzdata";
 }
 
 Result<std::string> select_zone(const char* cron_tz, const char* tz) {

@@ -32,5 +32,7 @@ bool is_utc_name(std::string_view name);
 std::string zone_path(std::string_view name);
 /// The content of the file. Fails if it is not a time zone file. The message omits the path.
 Result<std::string> read_zone_file(const std::string& path);
+/// Advice such as "install tzdata" for a zone that has no file, based on the installed zones.
+const char* missing_zone_remedy();
 
 }  // namespace redlock::schedule

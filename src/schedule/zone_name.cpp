@@ -69,8 +69,8 @@ Result<UtcOffset> load_shared_zone(const std::string& name) {
   const bool is_name = is_shared_name(name) || is_posix_tz(name);
   const Result<UtcOffset> zone = is_name ? time_zone(name.c_str(), nullptr) : Error{};
   if (!zone)
-    return Error{
-        fmt::format("unknown time zone '{}'; check the name, or install tzdata", printable(name))};
+    return Error{fmt::format("unknown time zone '{}'; check the name, or {}", printable(name),
+                             missing_zone_remedy())};
   return with_cache(zone.value());
 }
 

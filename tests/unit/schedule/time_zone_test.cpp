@@ -87,6 +87,25 @@ TEST_CASE("an unknown zone is an error that names the variable") {
   }
 }
 
+TEST_CASE("the error for an unknown zone names the package that is missing") {
+  const test::TempDir dir;
+  const ZoneEnvironment environment("TZDIR=" + dir.path());
+  const auto advises = [](const std::string& name, const char* remedy) {
+    return test::contains(time_zone(name.c_str(), nullptr).error().message, remedy) &&
+           test::contains(shared_zone(name).error().message, remedy);
+  };
+  const auto install = [&dir](const std::string& area, const char* city) {
+    std::filesystem::create_directory(dir.file(area));
+    dir.write(area + "/" + city, "TZif");
+  };
+  // The names differ, because shared_zone() keeps its results.
+  CHECK(advises("US/Alaska", "install tzdata"));
+  install("America", "New_York");
+  CHECK(advises("Asia/Calcutta", "install tzdata-legacy"));
+  install("US", "Eastern");
+  CHECK(advises("America/Coyhaique", "update tzdata"));
+}
+
 TEST_CASE("a zone lookup preserves the environment and the C library's zone") {
   for (const std::string variable : {"TZ=Asia/Tokyo", "TZ=ABC-1:23", "LANG=C"}) {
     const ZoneEnvironment environment(variable);
