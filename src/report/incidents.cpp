@@ -303,11 +303,12 @@ std::optional<Incident> IncidentFinder::repeated_start(const core::Verdict& verd
   if (own == starts.end()) return std::nullopt;
   return Incident{
       {Kind::repeated_start, "repeat:" + hash_of(schedule), occurrence_.id, schedule},
-      fmt::format(
-          "repeated start skipped: this host already started {} at {}; unless this run is "
-          "manual, either the crontab or timer has more times than --schedule, or two jobs "
-          "share this NAME; if the extra starts are intended (polling), add --max-delay inf",
-          occurrence_name(occurrence_.id), local_time(start_time(*own))),
+      fmt::format("repeated start skipped: this host already started {} at {}; unless this run is "
+                  "manual, the crontab or timer has more times than --schedule, two jobs share "
+                  "this NAME, or two hosts have the name '{}'; if the extra starts are intended "
+                  "(polling), add --max-delay inf",
+                  occurrence_name(occurrence_.id), local_time(start_time(*own)),
+                  printable(os::host_name())),
       store::OncePer::subject_and_cause};
 }
 

@@ -72,8 +72,9 @@ TEST_CASE("time fields with an additional hour are reported from the second day,
       CHECK(line.mails_at(day * kDay + 12 * kHour, hosts) == (day == 0 ? 0 : 1));
       std::swap(hosts[0], hosts.at(1 + static_cast<std::size_t>(day) % 2));
     }
-    for (const char* part : {"this host already started occurrence '2030-01-09T02:30'",
-                             "more times than", "two jobs share this NAME", "add --max-delay inf"})
+    for (const char* part :
+         {"this host already started occurrence '2030-01-09T02:30'", "more times than",
+          "two jobs share this NAME", "two hosts have the name 'web", "add --max-delay inf"})
       CHECK_MESSAGE(contains(line.last_mail, part), line.last_mail);
     const nlohmann::json history = line.time.history("job");
     CHECK(history["runs"].size() == 3);
