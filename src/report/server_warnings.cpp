@@ -33,8 +33,8 @@ std::string server_count_warning(std::size_t servers) {
 void warn_about_default_server(Log& log) {
   log.write(
       ::isatty(STDERR_FILENO) == 1 ? LogLevel::warning : LogLevel::error,
-      "no server was named, so locks apply to this host only; specify a shared server with -r, "
-      "REDLOCK_RUN_REDIS or /etc/redlock-run.conf, or use -r redis://127.0.0.1 for local locks");
+      "no server was named, and the default (127.0.0.1:6379) does not exclude other hosts; name "
+      "the lock server with -r URL, REDLOCK_RUN_REDIS, or 'redis = URL' in /etc/redlock-run.conf");
 }
 
 bool ServerWarnings::is_overdue(const core::ServerReport& report, TimePoint now) const {

@@ -179,7 +179,8 @@ TEST_CASE("use of the default server is reported, even with -q") {
   const Words isolated = unshare_command({"--net"});
   const ProcessResult result = redlock({"-q", "job", "true"}).under(isolated).run();
   CHECK_EXIT(result, exit_with(69));
-  CHECK(contains(result.err, "no server was named"));
+  CHECK(result.err.starts_with("redlock-run: job: no server was named"));
+  CHECK(!contains(result.err, "-r redis://127.0.0.1"));
   const ProcessResult status = redlock({"--status", "job"}).under(isolated).run();
   CHECK_EXIT(status, exit_with(69));
   CHECK(contains(status.err, "no server was named"));
