@@ -305,10 +305,14 @@ class ServerChecks {
   /// startup loads an empty AOF instead of its snapshot.
   std::string aof_remedy() const {
     return fmt::format(
-        "in redis-cli: CONFIG SET appendonly yes; then, as soon as INFO persistence shows "
-        "aof_rewrite_in_progress:0 and aof_rewrite_scheduled:0, {} (enabling it without CONFIG SET "
-        "can lose all data at the next start){}",
-        persist_setting("appendonly yes"), config_hint());
+        "Enable AOF in redis-cli, because enabling it only in the configuration can lose all data "
+        "at the next start{}:\n"
+        "1. CONFIG SET appendfsync always\n"
+        "2. CONFIG SET appendonly yes\n"
+        "3. repeat INFO persistence until it shows aof_rewrite_in_progress:0 and "
+        "aof_rewrite_scheduled:0\n"
+        "4. {}",
+        config_hint(), persist_setting("appendonly yes --appendfsync always"));
   }
 
   /// Advises noeviction only for a server that stores nothing but locks. On a cache, it would make
@@ -376,7 +380,7 @@ class ServerChecks {
                   printable(ttl));
     add(Severity::warning, "persistence",
         fmt::format("{}: after a crash, a job can run again despite --schedule, --once-for, "
-                    "--once-per or --min-hold; {}; run {}",
+                    "--once-per or --min-hold; {}\n{}",
                     setting, lease, aof_remedy()));
   }
 

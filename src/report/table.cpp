@@ -52,21 +52,27 @@ std::string format_table(const std::vector<std::vector<std::string>>& rows, std:
 
 std::string wrap(std::string_view first, std::string_view text) {
   constexpr std::size_t kColumns = 80;
-  const std::size_t indent = display_width(first);
+  const std::size_t margin = display_width(first);
   std::string lines(first);
-  std::size_t column = indent;
   while (!text.empty()) {
-    const std::string_view word = take_field(text, " ");
-    const bool begins = column == indent;
-    if (!begins && column + 1 + display_width(word) > kColumns) {
-      lines += '\n' + std::string(indent, ' ');
-      column = indent;
-    } else if (!begins) {
-      lines += ' ';
-      ++column;
+    std::string_view paragraph = take_field(text, "\n");
+    const bool is_step = paragraph.find(". ") == 1 && is_digit(paragraph.front());
+    const std::size_t indent = margin + (is_step ? 3 : 0);
+    std::size_t column = margin;
+    while (!paragraph.empty()) {
+      const std::string_view word = take_field(paragraph, " ");
+      const bool begins = column == margin;
+      if (!begins && column + 1 + display_width(word) > kColumns) {
+        lines += '\n' + std::string(indent, ' ');
+        column = indent;
+      } else if (!begins) {
+        lines += ' ';
+        ++column;
+      }
+      lines += word;
+      column += display_width(word);
     }
-    lines += word;
-    column += display_width(word);
+    if (!text.empty()) lines += '\n' + std::string(margin, ' ');
   }
   return lines + '\n';
 }

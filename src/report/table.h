@@ -16,7 +16,8 @@ std::size_t display_width(std::string_view text);
 std::string format_table(const std::vector<std::vector<std::string>>& rows, std::size_t indent = 0);
 
 /// Wraps `text` at 80 columns without splitting words. `first` prefixes the first line, and the
-/// others are indented to match.
+/// others are indented to match. Line breaks are kept, and a step such as "1. " has a hanging
+/// indent.
 std::string wrap(std::string_view first, std::string_view text);
 
 enum class Severity { good, warning, bad };

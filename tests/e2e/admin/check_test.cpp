@@ -163,6 +163,18 @@ TEST_CASE("--check uses colour on a terminal unless TERM is dumb or NO_COLOR is 
   }
 }
 
+TEST_CASE("--check lists the steps that enable persistence, one per line") {
+  RedisServer server;
+  const std::string margin = "\n" + std::string(21, ' ');
+  CHECK(contains(check(server.url()).out,
+                 margin + "1. CONFIG SET appendfsync always" + margin +
+                     "2. CONFIG SET appendonly yes" + margin +
+                     "3. repeat INFO persistence until it shows" + margin +
+                     "   aof_rewrite_in_progress:0 and aof_rewrite_scheduled:0" + margin + "4. "));
+  server.command({"CONFIG", "SET", "appendonly", "yes"});
+  CHECK(contains(check(server.url()).out, "OK    persistence"));
+}
+
 TEST_CASE("--check warns about eviction, missing persistence and low memory, with a remedy") {
   RedisServer server({.arguments = {"--maxmemory", "50mb", "--maxmemory-policy", "allkeys-lru"}});
   const ProcessResult result = check(server.url());
