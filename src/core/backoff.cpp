@@ -86,6 +86,16 @@ void Backoff::on_notified(const LeaseContext& context, const Notified& notificat
   notified_attempt_at_ = std::min(notified_attempt_at_, context.now + delay);
 }
 
+std::optional<std::uint64_t> Backoff::max_ahead(const LeaseContext& context) const {
+  // Without notifications the waiters poll, and the queue does not determine their order.
+  const auto is_subscribed = [this](std::size_t i) { return queues_[i].entry.subscribed; };
+  if (context.count(is_subscribed) < context.quorum()) return std::nullopt;
+  // Take the maximum, because a server may have missed a waiter that the others will serve first.
+  std::uint64_t ahead = 0;
+  for (const Queue& queue : queues_) ahead = std::max(ahead, queue.entry.ahead);
+  return ahead;
+}
+
 void Backoff::plan(const LeaseContext& context, const AttemptReplies& replies,
                    const RetryPolicy& retry) {
   const bool has_holder = retry.refusal() == Refusal::held;

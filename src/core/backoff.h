@@ -37,6 +37,8 @@ class Backoff {
   TimePoint end() const { return end_; }
   /// The slot that the last notification has announced as free.
   std::optional<std::uint32_t> notified_slot() const { return notified_slot_; }
+  /// The most waiters that any server has ahead of us; nullopt unless a quorum can notify us.
+  std::optional<std::uint64_t> max_ahead(const LeaseContext& context) const;
 
  private:
   struct Queue {

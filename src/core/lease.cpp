@@ -212,6 +212,7 @@ void Lease::on_queue_reply(const CompletedRequest& reply) {
   context_.record_reply(reply);
   if (!has_holder && reply.code() != ReplyCode::gone) return;
   ticket_ = std::max(ticket_, reply.outcome.queue_entry.ticket);
+  rejoined_at_ = std::min(rejoined_at_, now());
   // Do not overwrite the report of a holder that is running our occurrence. Only the next attempt
   // can tell whether a new holder is running it too.
   if (has_holder && !is_held_for_occurrence())
@@ -328,6 +329,7 @@ void Lease::finish_releasing() {
 // ---- Inputs that concern all states
 
 void Lease::on(const ServerLink& link) {
+  if (!link.up && state_of(link.server).in_queue()) rejoined_at_ = TimePoint::never();
   context_.set_link(link);
   if (link.up) return;
   const std::size_t server = link.server.get();
@@ -410,6 +412,15 @@ TimePoint Lease::wakeup() const {
 Duration Lease::connect_limit() const {
   const Timing& timing = config().timing;
   return is_granted_or_ending() ? timing.connect_limit() : timing.initial_connect_limit();
+}
+
+std::optional<std::uint64_t> Lease::max_runs_ahead() const {
+  // During a pause, no waiter is served.
+  if (state_ != State::backing_off || paused_count(context_) > 0) return std::nullopt;
+  // The first count after a disconnect may be too low: if the server has lost its queue, the other
+  // waiters are still returning to their places.
+  if (current_.replies.began() <= rejoined_at_) return std::nullopt;
+  return current_.backoff->max_ahead(context_);
 }
 
 bool Lease::needs_record(ServerIndex server) const {

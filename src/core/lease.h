@@ -90,6 +90,9 @@ class Lease {
   bool is_last_seen_held() const { return retry_.refusal() != Refusal::unavailable; }
   /// Whether an attempt has failed for lack of servers, and is repeated within the outage limit.
   bool waits_for_servers() const { return is_contending() && retry_.waits_for_servers(now()); }
+  /// An upper bound for the runs ahead of us in the wait queue, as of the last attempt; nullopt if
+  /// it is unknown. It includes killed waiters, and those that have left or been served since then.
+  std::optional<std::uint64_t> max_runs_ahead() const;
   /// The previous holder, if the last attempt has shown that it ended without recording a result.
   std::optional<PastRun> unfinished_run() const {
     return current_.replies.unfinished_run(context_);
@@ -177,6 +180,8 @@ class Lease {
   std::uint64_t ticket_ = 0;        ///< our place in the wait queues; 0 until one is assigned
   bool is_suspending_ = false;      ///< the rollback is followed by `suspended`
   bool found_key_missing_ = false;  ///< a release has not found a key that we should have had
+  /// When we rejoined a wait queue after the last disconnect from one; never() until we have.
+  TimePoint rejoined_at_ = TimePoint::past();
 };
 
 }  // namespace redlock::core

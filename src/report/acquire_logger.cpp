@@ -40,6 +40,12 @@ const char* limit_text(core::WaitLimit::Source source) {
   RR_UNREACHABLE();
 }
 
+/// Empty if no run is known to be ahead. The count is only a bound; see Lease::max_runs_ahead().
+std::string runs_ahead_text(const core::Lease& lease) {
+  const std::uint64_t ahead = lease.max_runs_ahead().value_or(0);
+  return ahead == 0 ? "" : fmt::format(" (at most {} run{} ahead)", ahead, ahead == 1 ? "" : "s");
+}
+
 }  // namespace
 
 AcquireLogger::AcquireLogger(const config::Config& config, const core::Run& run,
@@ -87,7 +93,8 @@ void AcquireLogger::on(const core::GaveUp& gave_up, TimePoint now) {
     case core::Refusal::contended: {
       // Leave the error for a dropped occurrence to IncidentFinder, so that only one run logs it.
       if (!gave_up.paused && drops_occurrence(config_.lock, run_.lease(), {core::Ending::held})) {
-        if (config_.lock.wait > Duration()) log_.warning(timeout_prefix(now) + "the lock is held");
+        if (config_.lock.wait > Duration())
+          log_.warning(timeout_prefix(now) + describe_holder(now));
         break;
       }
       // Log an error, not a warning, for a key without a TTL, which blocks the job indefinitely.
@@ -206,7 +213,8 @@ std::string AcquireLogger::progress_text(TimePoint now) const {
   const std::string limit = span ? " of " + format_duration(*span) : "";
   std::string why = held ? describe_holder(now) : reasons_.of_servers(true, now);
   if (why.empty()) why = describe_holder(now);
-  return fmt::format("waiting for {}{}: {}", format_duration(now - started_at_), limit, why);
+  return fmt::format("waiting for {}{}{}: {}", format_duration(now - started_at_), limit,
+                     runs_ahead_text(run_.lease()), why);
 }
 
 bool AcquireLogger::is_below_min_uptime() const {

@@ -86,7 +86,7 @@ void permute(std::vector<T>& values, const Permutation& order) {
 
 std::string LeaseText::common(const core::Lease& lease) {
   const auto& [state, context, current, retry, evidence, occurrence, ticket, suspending,
-               found_key_missing] = lease;
+               found_key_missing, rejoined_at] = lease;
   const auto& [config, random, now, late_at, attempt, servers, next_request, effects] = context;
   const auto& [waits, delay, began_at, outage_deadline, give_up, fallback_at, retry_by,
                failing_since, last_refusal, vote_duration, rapid_attempts, ties, skips_backoff,
@@ -106,7 +106,7 @@ std::string LeaseText::common(const core::Lease& lease) {
   const bool seen_held = !first_held_at.is_never();
   (void)std::tie(confirmed_at, confirmed_holder);  // select only the reason for giving up
   // These affect only wait queues, without which the end of a backoff is computed only once.
-  (void)std::tie(vote_duration, hands_over, is_exhausted);
+  (void)std::tie(vote_duration, hands_over, is_exhausted, rejoined_at);
   RR_ASSERT(ticket == 0 && (!backoff || !backoff->notified_slot()));
   RR_ASSERT(keep_until == TimePoint::past() &&
             retake_until == TimePoint::past());              // kept locks are not modelled

@@ -10,6 +10,7 @@
 #include "support/phrases.h"
 #include "support/process.h"
 #include "support/terminal.h"
+#include "support/text.h"
 
 namespace redlock::test {
 namespace {
@@ -26,7 +27,9 @@ TEST_CASE("a short wait logs one line if CI is set, and nothing otherwise") {
   REQUIRE(wait_until([&] { return server.command({"ZCARD", "{lock:job}:waiters"}).integer == 5; }));
 
   Run piped = waiter().env("CI", "true").start();
-  piped.run_until([&] { return contains(piped.err(), " of 10m00s: " + phrase::kHeldBy); });
+  piped.run_until([&] {
+    return contains(piped.err(), " of 10m00s (at most 5 runs ahead): " + phrase::kHeldBy);
+  });
   // This takes another second, in which `piped` must not repeat its line.
   const Terminal terminal;
   Run on_terminal =
@@ -42,6 +45,32 @@ TEST_CASE("a short wait logs one line if CI is set, and nothing otherwise") {
     CHECK_EXIT(run.wait(), exit_with(0));
     CHECK(run.err() == "");
   }
+}
+
+TEST_CASE("a pipeline's log has the holder's note in the first message and in the refusal") {
+  RedisServer server;
+  const TempDir dir;
+  const std::string url = "https://ci.example.com/shop/-/jobs/17";
+  Run holder = probe_job(server, {"--note", url}, {"await", dir.file("go")}).start();
+  holder.run_until([&] { return server.exists(kJobKey); });
+  const auto waiter = [&] { return redlock(server, {"-w", "3s"}).env("CI", "true"); };
+  const auto check_log = [&url](Run& run, const std::string& ahead) {
+    CHECK_EXIT(run.wait(), exit_with(75));
+    const std::vector<std::string> lines = lines_of(run.err());
+    REQUIRE(lines.size() >= 2);
+    CHECK(contains(lines[0], " of 3.0s" + ahead + ": " + phrase::kHeldBy));
+    CHECK(lines[0].ends_with("; note: " + url));
+    CHECK(contains(lines[1], "gave up after "));
+    CHECK(lines[1].ends_with("; note: " + url));
+  };
+  Run first = waiter().args({"job", "true"}).start();
+  first.run_until([&] { return server.exists("{lock:job}:waiters"); });
+  // Only one of the runs that drop an occurrence reports the incident, which names the holder too.
+  Run second = waiter().args({"--once-for", "v1", "job", "true"}).start();
+  check_log(first, "");
+  check_log(second, " (at most 1 run ahead)");
+  touch(dir.file("go"));
+  CHECK_EXIT(holder.wait(), exit_with(0));
 }
 
 TEST_CASE("a daemon that outlives the job is reported only with -v") {

@@ -47,6 +47,57 @@ TEST_CASE("a run joins the queue of a held lock only with --wait") {
   CHECK(no_wait.sent.size() == 1);
 }
 
+TEST_CASE("the runs ahead are the most that any server reports, once a quorum has queued us") {
+  LeaseDriver d = refused(waiting(3));
+  d.queue(0, kLongTtl, 1);
+  CHECK_FALSE(d.lease.max_runs_ahead());
+  d.queue(1, kLongTtl, 1);
+  CHECK(d.lease.max_runs_ahead() == 1U);
+  d.queue(2, kLongTtl, 4);
+  CHECK(d.lease.max_runs_ahead() == 4U);
+}
+
+TEST_CASE("each attempt replaces the number of runs ahead") {
+  LeaseDriver d = queued(waiting(), 3);
+  d.wake();
+  CHECK_FALSE(d.lease.max_runs_ahead());
+  d.held(0, kLongTtl);
+  CHECK_FALSE(d.lease.max_runs_ahead());
+  d.queue(0, kLongTtl, 1);
+  CHECK(d.lease.max_runs_ahead() == 1U);
+}
+
+TEST_CASE("the runs ahead are unknown without notifications, and during a pause") {
+  LeaseDriver d = refused(waiting());
+  SUBCASE("SUBSCRIBE is denied") {
+    d.queue(0, kLongTtl, 2, /*subscribed=*/false);
+  }
+  SUBCASE("the job is paused") {
+    Outcome outcome;
+    outcome.reply_code = ReplyCode::held;
+    outcome.holder.remaining = kLongTtl;
+    outcome.holder.is_pause = true;
+    outcome.queue_entry = {.ticket = 1, .ahead = 2, .subscribed = true};
+    d.reply(0, outcome);
+  }
+  CHECK_FALSE(d.lease.max_runs_ahead());
+}
+
+TEST_CASE("the first count of the runs ahead after a disconnect is ignored") {
+  LeaseDriver d = queued(waiting(), 3);
+  const auto poll = [&d](std::uint64_t ahead) {
+    d.wake();
+    d.held(0, kLongTtl);
+    d.queue(0, kLongTtl, ahead);
+    return d.lease.max_runs_ahead();
+  };
+  d.link(0, false);
+  CHECK_FALSE(d.lease.max_runs_ahead());
+  d.link(0, true);
+  CHECK_FALSE(poll(1));
+  CHECK(poll(3) == 3U);
+}
+
 TEST_CASE("a notification triggers an attempt immediately") {
   LeaseDriver d = queued(waiting());
   CHECK_FALSE(d.pending(0));
