@@ -174,7 +174,8 @@ int break_lock(const config::Config& config, client::BatchClient& client, Log& l
   if (!job.pause && !has_ever_run(job)) report_unknown_name(job::read_job(config, client), log);
   // Breaking a lock can stop a job, so it never extends to slots that the user has not specified.
   if (!job.has_slots_option() && std::ranges::any_of(job.other_slots, has_holder))
-    report_remaining("the slots were not broken; use --break 'NAME#N' for one, or --slots for all");
+    report_remaining(
+        "the slots were not broken; use --break 'NAME#N' for one, or add --slots N for all");
   if (config.output.json)
     inspect::print_json(inspect::status_json(job).flag("taken_away", exists && code == 0));
   return code;

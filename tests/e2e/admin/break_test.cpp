@@ -150,7 +150,7 @@ TEST_CASE("--break removes a slot only if it is specified") {
   const std::string slot = server.exists(kJobKey + "#1") ? "#1" : "#2";
   const ProcessResult result = redlock(server, kBreak).run();
   CHECK_EXIT(result, exit_with(75));
-  CHECK(contains(result.err, "--slots"));
+  CHECK(contains(result.err, "add --slots N for all"));
   CHECK(server.exists(kJobKey + slot));
   CHECK_EXIT(redlock(server, {"--break", "--yes", "job" + slot}).run(), exit_with(0));
   CHECK(contains(redlock(server, {"--history", "job"}).run().out,
