@@ -90,7 +90,7 @@ int perform_action(const config::Config& config, const os::InheritedSignals& sig
   // Unblock the signals, so that ^C ends the action.
   os::restore_signals(signals);
   ::signal(SIGPIPE, SIG_IGN);
-  // Warn about the default server, except for --check, which lists it among its findings.
+  // Warn about the default server, except for --check, which reports it with its findings.
   if (config.servers.is_default && config.action != config::Action::check)
     report::warn_about_default_server(log);
   client::BatchClient client(config.servers, config.lock.timing, tls.value().get(), signals);

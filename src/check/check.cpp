@@ -465,6 +465,7 @@ int check_servers(const config::Config& config, client::BatchClient& client, Log
                   [&node](const auto& one) { return one.server_index == node.server_index; });
   }
   if (!job::has_quorum(problems, config.servers.urls.size())) {
+    if (config.servers.is_default) report::warn_about_default_server(log);
     log.error("too few servers are usable to acquire a lock");
     return job::exit_status(problems, job::blocking_count(config.servers.urls.size()));
   }

@@ -184,6 +184,7 @@ TEST_CASE("use of the default server is reported, even with -q") {
   const ProcessResult status = redlock({"--status", "job"}).under(isolated).run();
   CHECK_EXIT(status, exit_with(69));
   CHECK(contains(status.err, "no server was named"));
+  CHECK(contains(redlock({"--check"}).under(isolated).run().err, "no server was named"));
 }
 
 TEST_CASE("options are read from the environment, and the command line overrides them") {
