@@ -42,11 +42,6 @@ Ending ending_of(const GaveUp& gave_up) {
 /// Maximum wait for a renewal before suspending the runner or continuing COMMAND.
 constexpr Duration kMaxRenewalWait = Duration::milliseconds(200);
 
-/// Whether the signal conventionally requests termination; COMMAND defines what the others mean.
-bool requests_termination(int signal) {
-  return signal == SIGTERM || signal == SIGINT || signal == SIGQUIT;
-}
-
 /// Whether the default action terminates a process. Excludes PIPE, which our own output can raise.
 bool terminates_by_default(int signal) {
   constexpr int kOthers[] = {SIGCHLD, SIGCONT, SIGPIPE, SIGTSTP,
@@ -55,6 +50,10 @@ bool terminates_by_default(int signal) {
 }
 
 }  // namespace
+
+bool requests_termination(int signal) {
+  return signal == SIGTERM || signal == SIGINT || signal == SIGQUIT;
+}
 
 SupervisionEffects Supervision::step(TimePoint now, const SupervisionInput& input) {
   now_ = now;

@@ -24,6 +24,9 @@
 
 namespace redlock::core {
 
+/// Whether the signal conventionally requests termination; COMMAND defines what the others mean.
+bool requests_termination(int signal);
+
 /// How long the lock stays taken after a success with --once-per: 90 % of the period. By then every
 /// host has tried for this period, and none for the next.
 inline Duration cooldown_of(Duration period) {

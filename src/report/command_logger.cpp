@@ -32,6 +32,7 @@ void CommandLogger::on(const core::Forward& forward, TimePoint) {
     log_.info(fmt::format("sending {} to any remaining processes", signal));
     return;
   }
+  if (core::requests_termination(forward.signal)) forwarded_termination_ = forward.signal;
   const bool alone = forward.to == core::Recipient::main_then_continue;
   log_.info(
       fmt::format("forwarding {} to COMMAND{}", signal, alone ? " only (--forward main)" : ""));
@@ -108,8 +109,7 @@ void CommandLogger::log_signal(const core::Verdict& verdict) {
 }
 
 void CommandLogger::on_leftovers(const std::vector<pid_t>& pids) {
-  log_.warning(fmt::format("COMMAND has ended, but processes of its session still run: {}; {}",
-                           list_processes(pids), leftover_action_text(config_.tree.leftover)));
+  log_.warning(leftover_text(pids, config_.tree.leftover, forwarded_termination_));
 }
 
 /// Logs the daemons that outlive COMMAND, only at info level: many jobs start one on purpose.

@@ -29,7 +29,8 @@ class CommandLogger {
   void on(const core::CommandEnded& ended, TimePoint);
   void on(const core::Finish& finish, TimePoint);
 
-  /// COMMAND has exited, but these processes of its session are still running.
+  /// COMMAND has exited, but these processes of its session are still running. After a request to
+  /// terminate, they include the descendants that have left the session.
   void on_leftovers(const std::vector<pid_t>& pids);
   /// COMMAND's session has ended; `pids`, which may be empty, have left it and are still running.
   void on_daemons(const std::vector<pid_t>& pids);
@@ -50,6 +51,8 @@ class CommandLogger {
   std::optional<core::CommandStatus> command_status_;
   /// The last signal that a process outside the tree has sent, or 0.
   int received_signal_ = 0;
+  /// The last TERM, INT or QUIT that was forwarded to COMMAND, or 0.
+  int forwarded_termination_ = 0;
   bool size_logged_ = false;
   /// The cgroup that COMMAND could not be moved to, if any.
   std::string failed_cgroup_;

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <signal.h>
 #include <string.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -14,6 +15,7 @@
 #include "base/files.h"
 #include "base/text.h"
 #include "os/procfs.h"
+#include "os/signals.h"
 #include "redis/url.h"
 
 namespace redlock::report {
@@ -25,6 +27,12 @@ bool is_uninterruptible(pid_t pid) {
 
 bool lacks_kill_permission(pid_t pid) {
   return pid > 1 && ::kill(pid, 0) != 0 && errno == EPERM;
+}
+
+/// COMMAND starts in the session of the runner.
+bool has_left_session(pid_t pid) {
+  const pid_t session = ::getsid(pid);
+  return session > 0 && session != ::getsid(0);
 }
 
 /// The builtins and keywords of sh and bash that can begin a command and are not usually programs.
@@ -108,14 +116,25 @@ std::string list_processes(const std::vector<pid_t>& pids) {
   return text;
 }
 
-const char* leftover_action_text(core::Leftover policy) {
+std::string leftover_text(const std::vector<pid_t>& pids, core::Leftover policy, int signal) {
+  const std::string cause = fmt::format(
+      "COMMAND has ended{}, but processes that it started still run: {}",
+      signal == 0 ? "" : " after a forwarded " + os::signal_name(signal), list_processes(pids));
   switch (policy) {
     case core::Leftover::wait:
-      return "holding the lock until they exit";
+      // -k is no remedy without a signal, because only that starts its grace period.
+      return fmt::format(
+          "{}{}; holding the lock until they exit; use {} to stop them", cause,
+          signal != 0 && std::ranges::any_of(pids, has_left_session)
+              ? "; daemons that have left its session do not get that signal"
+              : "",
+          signal != 0
+              ? "--leftover kill or -k"
+              : "--leftover release for a server that was started on purpose, or --leftover kill");
     case core::Leftover::kill:
-      return "stopping them (--leftover kill)";
+      return cause + "; stopping them (--leftover kill)";
     case core::Leftover::release:
-      return "releasing the lock anyway (--leftover release)";
+      return cause + "; releasing the lock anyway (--leftover release)";
   }
   RR_UNREACHABLE();
 }

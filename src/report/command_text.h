@@ -14,7 +14,9 @@ namespace redlock::report {
 /// Formats `pids` as `pid 12 (rsync), 13 (sh, uninterruptible), 14 (su, no permission to kill)`.
 std::string list_processes(const std::vector<pid_t>& pids);
 
-const char* leftover_action_text(core::Leftover policy);
+/// The message about `pids`, which have outlived COMMAND. `signal` is the TERM, INT or QUIT that
+/// was forwarded to COMMAND, or 0.
+std::string leftover_text(const std::vector<pid_t>& pids, core::Leftover policy, int signal);
 
 std::string unkillable_hint(const std::vector<pid_t>& pids);
 

@@ -41,8 +41,10 @@ TEST_CASE("wait (default): the lock stays held, and the leftovers are listed aft
     JobWithLeftovers job;
     Run run = job.start(options, {"orphan", "deaf"});
     CHECK(wait_until([&run] { return !run.err().empty(); }));
-    CHECK(contains(run.err(), "processes of its session still run: pid "));
-    CHECK(contains(run.err(), "holding the lock until they exit"));
+    CHECK(contains(run.err(), "COMMAND has ended, but processes that it started still run: pid "));
+    CHECK(contains(run.err(),
+                   "; holding the lock until they exit; use --leftover release for a server that "
+                   "was started on purpose, or --leftover kill to stop them\n"));
     for (const pid_t pid : job.pids()) CHECK(contains(run.err(), std::to_string(pid)));
     CHECK(holds_for(milliseconds(1'200), [&] { return job.server.exists(kJobKey); }));
     job.kill_all();
@@ -117,10 +119,44 @@ TEST_CASE("after TERM, the lock stays held for a child in another session, as wi
   REQUIRE(wait_until([&] { return exists(dir.file("in")); }));
   run.signal(SIGTERM);
   CHECK(wait_until([&run] { return contains(run.err(), "holding the lock until they exit"); }));
+  CHECK(contains(run.err(), "COMMAND has ended after a forwarded SIGTERM, but processes that it"));
+  CHECK(contains(run.err(),
+                 "; daemons that have left its session do not get that signal; holding the lock "
+                 "until they exit; use --leftover kill or -k to stop them\n"));
   CHECK(server.exists(kJobKey));
   touch(dir.file("go"));
   CHECK_EXIT(run.wait(), killed_by(SIGTERM));
   CHECK(only_records_left(server));
+}
+
+TEST_CASE("after TERM, --leftover kill and -k each stop a child in another session") {
+  RedisServer server;
+  for (const std::string option : {"--leftover=kill", "--kill-after=2s"}) {
+    CAPTURE(option);
+    const TempDir dir;
+    const std::string pid = dir.file("pid");
+    const std::string work = "setsid sh -c 'echo $$ > " + pid + "; exec sleep 100' & wait";
+    Run run = redlock(server, {option, "job", "sh", "-c", work}).start();
+    run.run_until([&] { return exists(pid) && read_file(pid).ends_with('\n'); });
+    run.signal(SIGTERM);
+    CHECK_EXIT(run.wait(), killed_by(SIGTERM));
+    CHECK(!is_running(std::stoi(read_file(pid))));
+    CHECK(only_records_left(server));
+  }
+}
+
+TEST_CASE("after TERM, a process that has ignored it is not called a daemon") {
+  RedisServer server;
+  const TempDir dir;
+  const std::string work = "(trap '' TERM; touch " + dir.file("in") + "; until [ -e " +
+                           dir.file("go") + " ]; do sleep 0.05; done) & wait";
+  Run run = redlock(server, {"job", "sh", "-c", work}).start();
+  run.run_until([&] { return exists(dir.file("in")); });
+  run.signal(SIGTERM);
+  CHECK(wait_until([&run] { return contains(run.err(), "use --leftover kill or -k"); }));
+  CHECK(!contains(run.err(), "daemons"));
+  touch(dir.file("go"));
+  CHECK_EXIT(run.wait(), killed_by(SIGTERM));
 }
 
 TEST_CASE("the lock is released when the session's last process exits, regardless of its parent") {
