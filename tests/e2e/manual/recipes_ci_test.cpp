@@ -1,9 +1,13 @@
-// Runs the commands of the GitHub Actions and GitLab recipes on a simulated runner.
+// Runs the commands of the recipes for CI pipelines on a simulated runner.
 #include <doctest/doctest.h>
 #include <signal.h>
 
+#include <array>
 #include <cstddef>
+#include <map>
+#include <set>
 #include <string>
+#include <vector>
 
 #include "support/document.h"
 #include "support/lock_run.h"
@@ -13,51 +17,65 @@
 namespace redlock::test {
 namespace {
 
-/// A host without redlock-run or its configuration file. /srv is the checkout, with the tarball.
+/// A host without redlock-run or its configuration file. /srv is the checkout, with the program in
+/// the directory that the documented build writes. deploy.sh waits until /srv/go exists.
 class CiRunner {
  public:
   explicit CiRunner(const std::string& user) : sandbox(user), secret(sandbox.password()) {
-    const char* const pack =
-        "name=redlock-run-1.0.0-20260101.000000-linux-x86_64; mkdir vendor temp && "
-        "tar -C /usr/local --transform \"s,^,$name/,\" -c bin | gzip -1 > vendor/$name.tar.gz";
-    CHECK_EXIT(sandbox.shell(pack).run(), exit_with(0));
+    // scripts/try-container runs the real build.
+    sandbox.write("/usr/local/bin/docker",
+                  "#!/bin/sh\nuntil [ \"$1\" = -o ]; do shift; done\n"
+                  "mkdir -p \"$2/bin\" && cp /usr/local/bin/redlock-run \"$2/bin\"\n",
+                  0755);
+    CHECK_EXIT(sandbox.shell(recipe("CI pipelines", "docker build")).run(), exit_with(0));
     sandbox.remove("/usr/local/bin/redlock-run");
     sandbox.remove("/etc/redlock-run.conf");
-    sandbox.write("/srv/deploy.sh",
-                  "#!/bin/sh\necho \"begin $1\" >> /srv/ran\n"
-                  "until [ -e go ]; do sleep 0.02; done\necho end >> /srv/ran\n",
-                  0755);
+    set_deployment(
+        "echo \"begin $1\" >> /srv/ran\nuntil [ -e go ]; do sleep 0.02; done\necho end >> "
+        "/srv/ran\n");
     sandbox.install_stub("/srv/verify.sh");
   }
 
-  /// Runs the workflow's steps, each in its own shell, up to the deployment, which is returned.
-  Launch github_step() const {
-    const std::string workflow = recipe("GitHub Actions", "# .github/workflows/deploy.yml");
-    const std::string deployment = value_in(line_in(workflow, "./deploy.sh"), "- run: ");
-    const auto step = [&](const std::string& command) {
-      std::string path = sandbox.read("/srv/path");
-      if (!path.empty()) path.back() = ':';
-      return script(command, workflow, "${{ secrets.LOCK_PASSWORD }}")
-          .env("RUNNER_TEMP", "/srv/temp")
-          .env("GITHUB_PATH", "/srv/path")
-          .env("PATH", path + "/usr/bin:/bin");
-    };
-    for (const std::string& command : steps_in(workflow, "- run: ")) {
-      if (command == deployment) break;
-      CHECK_EXIT(step(command).run(), exit_with(0));
-    }
-    return step(deployment);
+  void set_deployment(const std::string& commands) const {
+    sandbox.write("/srv/deploy.sh", "#!/bin/sh\n" + commands, 0755);
   }
 
-  /// before_script and the script of `job`, which share one shell.
-  Launch gitlab_job(const std::string& job) const {
+  /// Runs the workflow's steps, each in its own shell, up to the deployment, which is returned.
+  Launch github_step(const std::string& run_id = "1") const {
+    const std::string workflow = recipe("GitHub Actions", "# .github/workflows/deploy.yml");
+    for (const std::string& command : steps_in(workflow, "- run: ")) {
+      CHECK_EXIT(sandbox.shell(command).env("GITHUB_PATH", "/srv/path").run(), exit_with(0));
+    }
+    sandbox.write("/srv/step.sh", literal_block(workflow, "run: |"));
+    // The runner executes the words of `shell` itself, so that signals reach the first of them.
+    const std::string shell = replaced(value_in(workflow, "- shell: "), "{0}", "step.sh");
+    return with_variables(sandbox.shell("exec " + shell), workflow,
+                          {{"${{ secrets.LOCK_PASSWORD }}", secret},
+                           {"${{ github.server_url }}", "https://ci.example"},
+                           {"${{ github.repository }}", "app"},
+                           {"${{ github.run_id }}", run_id}})
+        .env("PATH", lines_of(sandbox.read("/srv/path")).back() + ":/usr/bin:/bin");
+  }
+
+  /// before_script and the script of `job`, which share one shell. That reads them from a file, as
+  /// on a runner: `bash -c` would execute the last command without forking.
+  Launch gitlab_job(const std::string& job, const std::string& job_id = "1") const {
     const std::string file =
         recipe("GitLab CI/CD", "# .gitlab-ci.yml") + recipe("GitLab CI/CD", "./publish.sh");
     std::string commands;
     for (const std::string& key : {std::string("default"), job}) {
-      for (const std::string& line : steps_in(entry(file, key), "- ")) commands += line + '\n';
+      for (const std::string& line : steps_in(entry(file, key), "- ")) {
+        commands += line == "|" ? literal_block(entry(file, key), "- |") : line + '\n';
+      }
     }
-    return script(commands, entry(file, "variables"), "$LOCK_PASSWORD").env("TMPDIR", "/srv/temp");
+    sandbox.write("/srv/job.sh", commands);
+    return with_variables(
+        sandbox.launch({"bash", "-e", "job.sh"}), entry(file, "variables"),
+        {{"$LOCK_PASSWORD", secret}, {"$CI_JOB_URL", "https://ci.example/app/jobs/" + job_id}});
+  }
+
+  Launch deployment(bool github, const std::string& id = "1") const {
+    return github ? github_step(id) : gitlab_job("deploy", id);
   }
 
   Sandbox sandbox;
@@ -74,34 +92,81 @@ class CiRunner {
     return file.substr(begin, end - begin);
   }
 
-  /// Runs from a file, as runners do: `bash -c` would execute the last command without forking.
-  Launch script(const std::string& commands, const std::string& yaml,
-                const std::string& secret_reference) const {
-    sandbox.write("/srv/step.sh", commands + '\n');
-    Launch launch = sandbox.launch({"bash", "-e", "step.sh"}).env("CI", "true");
-    for (const auto& [name, value] : variables_in(yaml)) {
-      launch.env(name, value == secret_reference ? secret : value);
+  /// The lines of the YAML block scalar that follows the line `header`, without their indentation.
+  static std::string literal_block(const std::string& yaml, const std::string& header) {
+    const std::vector<std::string> lines = lines_of(yaml.substr(yaml.find(header + '\n')));
+    const std::size_t indent = lines.at(1).find_first_not_of(' ');
+    std::string text;
+    for (std::size_t i = 1; i < lines.size() && lines[i].find_first_not_of(' ') >= indent; ++i)
+      text += lines[i].substr(indent) + '\n';
+    return text;
+  }
+
+  static std::string replaced(std::string text, const std::string& old_text,
+                              const std::string& new_text) {
+    const std::size_t at = text.find(old_text);
+    return at == std::string::npos ? text : text.replace(at, old_text.size(), new_text);
+  }
+
+  /// Adds the variables in `yaml`, and expands the runner's `references` in their values.
+  static Launch with_variables(Launch launch, const std::string& yaml,
+                               const std::map<std::string, std::string>& references) {
+    for (auto [name, value] : variables_in(yaml)) {
+      for (const auto& [reference, text] : references) value = replaced(value, reference, text);
+      launch.env(name, value);
     }
-    return launch;
+    return launch.env("CI", "true");
   }
 };
 
-TEST_CASE("CI: two concurrent pipelines deploy and verify sequentially, and both succeed") {
+TEST_CASE("CI: two pipelines deploy and verify sequentially, and the second names the first") {
   SKIP_UNLESS(is_privileged());
   for (const bool github : {true, false}) {
     CAPTURE(github);
     CiRunner runner(github ? kGroupMember : "root");
-    const Launch job = github ? runner.github_step() : runner.gitlab_job("deploy");
-    Run first = job.start();
+    const Launch first_job = runner.deployment(github, "41");
+    const Launch second_job = runner.deployment(github, "42");
+    Run first = first_job.start();
     first.run_until([&] { return !runner.sandbox.ran().empty(); });
-    Run second = job.start();
-    second.run_until(
-        [&] { return runner.sandbox.server().exists("{lock:deploy-production}:waiters"); });
+    Run second = second_job.start();
+    const std::string url =
+        github ? "https://ci.example/app/actions/runs/41" : "https://ci.example/app/jobs/41";
+    second.run_until([&] { return contains(second.err(), url); });
     runner.sandbox.write("/srv/go", "");
     CHECK_EXIT(first.wait(), exit_with(0));
     CHECK_EXIT(second.wait(), exit_with(0));
     const std::string pipeline = "begin production\nend\ndeploy-production: verify.sh\n";
     CHECK(runner.sandbox.ran() == pipeline + pipeline);
+  }
+}
+
+TEST_CASE("CI: a step ends at its first line that fails") {
+  SKIP_UNLESS(is_privileged());
+  const CiRunner runner(kGroupMember);
+  runner.set_deployment("exit 3\n");
+  CHECK_EXIT(runner.github_step().run(), exit_with(3));
+  CHECK_EXIT(runner.gitlab_job("deploy").run(), exit_with(3));
+  CHECK(runner.sandbox.ran() == "");
+}
+
+TEST_CASE("CI: a deployment can call the recipes for scripts and migrations") {
+  SKIP_UNLESS(is_privileged());
+  for (const bool github : {true, false}) {
+    CAPTURE(github);
+    const CiRunner runner(kGroupMember);
+    const Sandbox& sandbox = runner.sandbox;
+    for (const char* stub : {"/usr/local/bin/import-orders", "/srv/migrate", "/srv/serve"})
+      sandbox.install_stub(stub);
+    sandbox.write("/srv/first", recipe("Locking a whole script", "HAS_LOCK"), 0755);
+    sandbox.write("/srv/second", recipe("A script that restarts itself under the lock", "exec "),
+                  0755);
+    sandbox.write("/srv/start", recipe("Database migration", "exec ./serve"), 0755);
+    runner.set_deployment(
+        "PATH=$PATH:/usr/local/bin\n./first 1 && ./second 2 && VERSION=1 ./start\n");
+    CHECK_EXIT(runner.deployment(github).run(), exit_with(0));
+    CHECK(sandbox.ran() ==
+          "import: import-orders [1]\nimport: import-orders [2]\nmigrate: migrate\n"
+          "deploy-production: serve\ndeploy-production: verify.sh\n");
   }
 }
 
@@ -114,15 +179,58 @@ TEST_CASE("CI: without the secret, the job fails and does not deploy") {
   CHECK(runner.sandbox.ran() == "");
 }
 
-TEST_CASE("GitHub Actions: cancelling the step stops the deployment and releases the lock") {
+TEST_CASE("CI: a cancellation frees the lock, even if the step has started a daemon") {
   SKIP_UNLESS(is_privileged());
-  CiRunner runner(root_and_group_member());
-  Run step = runner.github_step().start();
-  step.run_until([&] { return !runner.sandbox.ran().empty(); });
-  step.signal(SIGINT);
-  CHECK_EXIT(step.wait(), killed_by(SIGINT));
-  CHECK(!runner.sandbox.server().exists("lock:deploy-production"));
-  CHECK(runner.sandbox.ran() == "begin production\n");
+  for (const bool github : {true, false}) {
+    CAPTURE(github);
+    CiRunner runner(kGroupMember);
+    runner.set_deployment(
+        "setsid -f sh -c 'echo daemon >> /srv/ran; exec sleep 600' > /dev/null 2>&1\nsleep 600\n");
+    Run job = runner.deployment(github).start();
+    job.run_until([&] { return !runner.sandbox.ran().empty(); });
+    // GitHub Actions signals the step's process, and GitLab the job's process group.
+    ::kill(github ? job.pid() : -job.pid(), github ? SIGINT : SIGTERM);
+    CHECK_EXIT(job.wait(), killed_by(github ? SIGINT : SIGTERM));
+    CHECK(wait_until([&] { return !runner.sandbox.server().exists("lock:deploy-production"); }));
+    CHECK(runner.sandbox.ran() == "daemon\n");
+  }
+}
+
+TEST_CASE("CI: a server in the background does not keep the step from ending") {
+  SKIP_UNLESS(is_privileged());
+  const CiRunner runner(kGroupMember);
+  runner.set_deployment("nohup sleep 600 > /dev/null 2>&1 &\n");
+  for (const bool github : {true, false}) {
+    const ProcessResult result = runner.deployment(github).run();
+    CHECK(result.termination == exit_with(0));
+    CHECK_MESSAGE(contains(result.err, "--leftover"), result.err);
+  }
+}
+
+TEST_CASE("pool: no two runs get the same machine, and a slot can be locked for maintenance") {
+  SKIP_UNLESS(is_privileged());
+  Sandbox sandbox(kGroupMember);
+  const std::string script =
+      "#!/bin/sh\necho $1 >> /srv/ran\nuntil [ -e go-$1 ]; do sleep 0.02; done\nrm go-$1\n";
+  sandbox.write("/srv/run-tests.sh", script, 0755);
+  sandbox.write("/srv/reinstall.sh", script, 0755);
+  const auto machines = [&sandbox] {
+    const std::vector<std::string> lines = lines_of(sandbox.read("/srv/ran"));
+    return std::multiset(lines.begin(), lines.end());
+  };
+  Run maintenance = sandbox.shell(recipe("A pool of machines", "reinstall")).start();
+  maintenance.run_until([&] { return machines().size() == 1; });
+  const Launch tests = sandbox.shell(recipe("A pool of machines", "run-tests"));
+  const std::array runs{tests.start(), tests.start()};
+  REQUIRE(wait_until([&] { return machines().size() == 3; }));
+  Run waiter = tests.start();
+  waiter.run_until([&] { return sandbox.server().exists("{lock:test-pool}:waiters"); });
+  CHECK_SAFETY(machines() == std::multiset<std::string>{"test-1", "test-2", "test-3"});
+  CHECK_EXIT(sandbox.shell("redlock-run test-pool true").run(), exit_with(0));
+
+  sandbox.write("/srv/go-test-2", "");
+  CHECK_EXIT(maintenance.wait(), exit_with(0));
+  waiter.run_until([&] { return machines().count("test-2") == 2; });
 }
 
 TEST_CASE("GitLab: a retry repeats the step only after a failure; a new pipeline runs it again") {

@@ -1,5 +1,5 @@
 // Runs the commands of the container, migration and Kubernetes recipes, without a container engine.
-// scripts/try-release checks the Dockerfile lines that install the tarball.
+// scripts/try-container checks the lines that build the image and copy from it.
 #include <doctest/doctest.h>
 #include <signal.h>
 
@@ -83,6 +83,31 @@ TEST_CASE("container: one of two replicas runs, and the other takes over when it
   second.run_until([&] { return sandbox.ran() == one_run + one_run; });
 }
 
+TEST_CASE("container: the probe passes on a standby, and checks the application on the leader") {
+  SKIP_UNLESS(is_privileged());
+  Sandbox sandbox("root");
+  sandbox.write("/usr/local/bin/consume",
+                "#!/bin/sh\n[ \"$1\" != --health ] || exit 7\necho started >> /srv/ran\n"
+                "exec sleep 600\n",
+                0755);
+  const std::string dockerfile = recipe("Container image", "ENTRYPOINT ");
+  const Launch container =
+      as_container(Launch(array_in(dockerfile, "ENTRYPOINT ")).args(array_in(dockerfile, "CMD ")))
+          .under(sandbox.command_prefix());
+  const auto probe = [](const Run& run) {
+    const std::string init = std::to_string(children_of(run.pid()).at(0));
+    return Launch(array_in(recipe("Container image", "livenessProbe"), "command: "))
+        .under({"nsenter", "-t", init, "--mount", "--pid"})
+        .run();
+  };
+  Run leader = container.start();
+  leader.run_until([&] { return !sandbox.ran().empty(); });
+  Run standby = container.start();
+  standby.run_until([&] { return sandbox.server().exists("{lock:consumer}:waiters"); });
+  CHECK_EXIT(probe(leader), exit_with(7));
+  CHECK_EXIT(probe(standby), exit_with(0));
+}
+
 /// Checks that `replica` fails if the migration does. Then runs three replicas concurrently.
 void migrate_with_replicas(Sandbox& sandbox, const Launch& replica) {
   sandbox.write("/srv/migrate", "#!/bin/sh\nexit 3\n", 0755);
@@ -135,6 +160,27 @@ TEST_CASE("Kubernetes: the CronJob's schedule and zone match, and the zone needs
   CHECK(sandbox.ran() == "report: report\n");
   CHECK_EXIT(pod.env("CRON_TZ", "Europe/Berlin").run(), exit_with(64));
   CHECK_EXIT(pod.env("CRON_TZ", "CET-1CEST,M3.5.0,M10.5.0/3").run(), exit_with(0));
+}
+
+TEST_CASE(
+    "Kubernetes: the CronJob accepts the documented grace periods, and its job can lock too") {
+  SKIP_UNLESS(is_privileged());
+  Sandbox sandbox(kGroupMember);
+  sandbox.remove("/etc/redlock-run.conf");
+  sandbox.install_stub("/usr/local/bin/import-orders");
+  sandbox.write("/srv/report", recipe("Locking a whole script", "HAS_LOCK"), 0755);
+  const auto with_options = [&sandbox](const std::string& options) {
+    std::string manifest = cron_job_manifest();
+    const std::string original = R"("-k", "10s")";
+    manifest.replace(manifest.find(original), original.size(), options);
+    return pod_container(sandbox, manifest).run();
+  };
+  const std::string longer = R"("-k", "25s", "--ttl", "1m")";
+  CHECK(contains(source_text(kRecipesPage), longer));
+  CHECK_EXIT(with_options(R"("-k", "16s")"), exit_with(78));
+  CHECK_EXIT(with_options(R"("-k", "15s")"), exit_with(0));
+  CHECK_EXIT(with_options(longer), exit_with(0));
+  CHECK(sandbox.ran() == "import: import-orders\n");
 }
 
 TEST_CASE("Kubernetes: the second cluster runs the CronJob only if the first one fails") {

@@ -29,13 +29,14 @@ TEST_CASE("every recipe has a test") {
       // recipes_systemd_test.cpp
       "Existing systemd timer", "systemd timer", "Leader election",
       // recipes_script_test.cpp
-      "Locking a whole script", "Locking part of a script",
+      "Locking one command", "Locking a whole script",
+      "A script that restarts itself under the lock", "Locking part of a script",
       // recipes_ci_test.cpp
-      "GitHub Actions", "GitLab CI/CD",
+      "CI pipelines", "GitHub Actions", "GitLab CI/CD", "A pool of machines",
       // recipes_container_test.cpp
       "Container image", "Database migration", "Kubernetes init container",
       "Kubernetes CronJob in two clusters",
-      // recipes_script_test.cpp
+      // recipes_other_wrappers_test.cpp
       "Replacing other lock wrappers"};
   const std::set<std::string> titles = recipe_titles();
   for (const std::string& title : titles) {

@@ -4,6 +4,7 @@
 #include <ctime>
 #include <filesystem>
 #include <string>
+#include <vector>
 
 #include "e2e/manual/recipes_prefork.h"
 #include "e2e/recipes_zone.h"
@@ -349,6 +350,38 @@ TEST_CASE("existing timer: with retries, the units stay failed after the last at
   check_failed_after_retries(timer.sandbox, kCleanupService);
 }
 
+TEST_CASE("existing timer: with retries, the unit fails if the job cannot be started at all") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("systemctl", "systemd"));
+  const CleanupTimer timer;
+  const SystemdHost host(timer.sandbox);
+  struct Mistake {
+    std::string correct;
+    std::string wrong;
+    std::string status;
+  };
+  for (const Mistake& mistake :
+       std::vector<Mistake>{{"/usr/local/bin/cleanup", "/usr/local/bin/missing", "127"},
+                            {"/usr/local/bin/cleanup", "/etc/hosts", "126"},
+                            {"--attempts", "-r redis://:old-password@lock-server --attempts", "77"},
+                            {"Mon..Fri", "Mon..Fry", "64"},
+                            {"--attempts", "--config /etc/missing --attempts", "78"},
+                            {"5m --attempts 3 -w 2h", "1s -r redis://lock-1", "69"},
+                            {"=redlock-run", "=/usr/bin/missing", "203"},
+                            {"Restart=", "SupplementaryGroups=missing\nRestart=", "216"},
+                            {"Restart=", "User=missing\nRestart=", "217"}}) {
+    CAPTURE(mistake.wrong);
+    std::string lines = timer.blocks.retries;
+    timer.add(lines.replace(lines.find(mistake.correct), mistake.correct.size(), mistake.wrong));
+    host.systemctl("daemon-reload");
+    host.systemctl("start --no-block " + kCleanupService);
+    host.wait_for(kCleanupService, "ExecMainStatus", mistake.status);
+    host.wait_for(kCleanupService, "ActiveState", "failed");
+    host.systemctl("reset-failed");
+  }
+  CHECK(timer.sandbox.read("/srv/log") == "");
+}
+
 TEST_CASE("systemd timer: with retries, the units stay failed after the last attempt") {
   SKIP_UNLESS(is_privileged());
   SKIP_UNLESS(has_program("systemctl", "systemd"));
@@ -384,6 +417,23 @@ TEST_CASE("ExecCondition: a third-party unit with its own user runs on only one 
   first.systemctl("start app-cleanup");
   CHECK(first.property("app-cleanup", "ActiveState") == "inactive");
   CHECK(sandbox.ran() == "no lock: cleanup\n");
+}
+
+TEST_CASE("leader election: the unit fails if its program is missing or the password is wrong") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("systemctl", "systemd"));
+  const Sandbox sandbox(kGroupMember);
+  write_files(sandbox, recipe("Leader election", "scheduler.service"));
+  const SystemdHost host(sandbox);
+  const auto check_fails_with = [&host](const char* status) {
+    host.systemctl("start scheduler");
+    host.wait_for("scheduler", "ExecMainStatus", status);
+    host.wait_for("scheduler", "ActiveState", "failed");
+  };
+  check_fails_with("127");
+  sandbox.install_stub("/usr/local/bin/scheduler");
+  sandbox.write("/etc/redlock-run.conf", "redis = redis://:old-password@lock-server\n");
+  check_fails_with("77");
 }
 
 TEST_CASE("leader election: the standby takes over, and the former leader becomes the standby") {
