@@ -67,7 +67,7 @@ void CommandLogger::on(const core::Finish& finish, TimePoint) {
   const core::Verdict& verdict = finish.verdict;
   const std::string& command = config_.tree.command.front();
   if (verdict.ending == core::Ending::not_executable) {
-    log_.error(exec_error_text(command, verdict.value, config_.lock.name));
+    log_.error(exec_error_text(config_, verdict.value));
   } else if (verdict.ending == core::Ending::not_started) {
     const std::string where =
         failed_cgroup_.empty() ? "" : fmt::format(" in cgroup '{}'", failed_cgroup_);

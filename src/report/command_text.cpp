@@ -150,12 +150,15 @@ std::string unkillable_hint(const std::vector<pid_t>& pids) {
   return end;
 }
 
-std::string exec_error_text(const std::string& command, int error, const LockName& name) {
+std::string exec_error_text(const config::Config& config, int error) {
+  const std::string& command = config.tree.command.front();
+  const std::string& name = config.lock.name.get();
   // Hides the value of an assignment, which could be a password.
   const std::string shown = is_assignment(command) ? command.substr(0, command.find('=')) + "=..."
                                                    : redis::redact_url_passwords(command);
-  const std::string text = fmt::format("cannot run '{}': {}", shown, exec_reason(error, command));
-  return is_program(name.get(), std::getenv("PATH")) ? text + "; is NAME missing?" : text;
+  std::string text = fmt::format("cannot run '{}': {}", shown, exec_reason(error, command));
+  if (config.tree.follows_separator || !is_program(name, std::getenv("PATH"))) return text;
+  return fmt::format("is NAME missing? The program '{}' was parsed as NAME; {}", name, text);
 }
 
 std::string remote_command_warning(const std::vector<std::string>& command) {

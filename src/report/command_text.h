@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "base/strong.h"
+#include "config/config.h"
 #include "core/stop_sequence.h"
 
 namespace redlock::report {
@@ -20,9 +20,9 @@ std::string leftover_text(const std::vector<pid_t>& pids, core::Leftover policy,
 
 std::string unkillable_hint(const std::vector<pid_t>& pids);
 
-/// The message for an exec that failed with the errno `error`. It suggests that NAME was omitted if
-/// `name` is itself a program, and hides the value if `command` is VARIABLE=VALUE.
-std::string exec_error_text(const std::string& command, int error, const LockName& name);
+/// The message for an exec that failed with the errno `error`. It begins with the likely cause if
+/// NAME may have been omitted, and hides the value if COMMAND is VARIABLE=VALUE.
+std::string exec_error_text(const config::Config& config, int error);
 
 /// A warning if `command` runs a program known to delegate its work to a daemon or another host,
 /// where stopping COMMAND does not stop it; otherwise empty.

@@ -1,12 +1,9 @@
 #include "run/preflight.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <functional>
 #include <string>
 
-#include "base/files.h"
 #include "client/batch_client.h"
 #include "guard/nesting.h"
 #include "job/read_job.h"
@@ -69,19 +66,10 @@ std::string resolve_exec_error(const config::Config& config, const job::Job& job
   return kFail;
 }
 
-/// The message for an `error` of exec. If NAME may have been omitted, it begins with that cause.
-std::string exec_problem(const config::Config& config, int error) {
-  std::string text = report::exec_error_text(config.tree.command.front(), error, LockName());
-  const std::string& name = config.lock.name.get();
-  if (config.tree.follows_separator || !is_program(name, config::get_process_env("PATH")))
-    return text;
-  return fmt::format("is NAME missing? The program '{}' was parsed as NAME; {}", name, text);
-}
-
 StepResult check_command(const config::Config& config, ProcessContext& context, Log& log) {
   const int error = predict_exec_error(config.tree.command.front());
   if (error == 0) return std::nullopt;
-  const std::string problem = exec_problem(config, error);
+  const std::string problem = report::exec_error_text(config, error);
   const std::string result =
       query_job(config, context, std::bind_front(resolve_exec_error, std::cref(config)));
   if (result == kProceed) {

@@ -11,15 +11,20 @@ namespace {
 
 using test::contains;
 
+std::string exec_error_of(const char* name, const char* command, int error) {
+  config::Config config;
+  config.lock.name = LockName(name);
+  config.tree.command = {command};
+  return exec_error_text(config, error);
+}
+
 TEST_CASE("an exec error suggests -c for shell syntax, and env for an assignment") {
-  const auto text = [](const char* command) {
-    return exec_error_text(command, ENOENT, LockName("nightly"));
-  };
+  const auto text = [](const char* command) { return exec_error_of("nightly", command, ENOENT); };
   for (const char* const command : {"cd", "source", "export", "if", "for", "ulimit", "(", "(cd",
                                     "{", "!", "a|b", "a b", "./a&&./b", "~/job", "$HOME/job"}) {
     CHECK_MESSAGE(contains(text(command), "use -c"), command);
   }
-  CHECK(contains(exec_error_text(".", EACCES, LockName("nightly")), "use -c"));
+  CHECK(contains(exec_error_of("nightly", ".", EACCES), "use -c"));
   for (const char* const command : {"LANG=C", "PATH=/opt/bin", "PGPASSWORD=hunter2 psql"}) {
     CHECK_MESSAGE(contains(text(command), "put env before it or use -c"), command);
     CHECK(!contains(text(command), "hunter2"));
@@ -30,10 +35,11 @@ TEST_CASE("an exec error suggests -c for shell syntax, and env for an assignment
 }
 
 TEST_CASE("an exec error suggests that NAME is missing if NAME is a program") {
-  const std::string forgotten = exec_error_text("/data", EACCES, LockName("/bin/ls"));
-  CHECK(contains(forgotten, "cannot run '/data': Permission denied; is NAME missing?"));
-  CHECK(contains(exec_error_text("-a", ENOENT, LockName("ls")), "is NAME missing?"));
-  CHECK(!contains(exec_error_text("/data", EACCES, LockName("nightly")), "NAME"));
+  const std::string forgotten = exec_error_of("/bin/ls", "/data", EACCES);
+  CHECK(forgotten.starts_with("is NAME missing?"));
+  CHECK(forgotten.ends_with("cannot run '/data': Permission denied"));
+  CHECK(contains(exec_error_of("ls", "-a", ENOENT), "is NAME missing?"));
+  CHECK(!contains(exec_error_of("nightly", "/data", EACCES), "NAME"));
 }
 
 }  // namespace
