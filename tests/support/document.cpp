@@ -109,6 +109,17 @@ std::multiset<std::string> every_transcript(const std::string& page, const std::
   return blocks_of_kind(page, heading, true);
 }
 
+std::vector<std::string> explained_messages() {
+  std::vector<std::string> messages;
+  for (const std::string& line : lines_of(source_text(kTroubleshootingPage))) {
+    if (!line.starts_with("- **`")) continue;
+    const MarkdownSection term{.prose = line.substr(0, line.find("**:"))};
+    for (const std::string& message : term.code_spans()) messages.push_back(message);
+  }
+  REQUIRE(!messages.empty());
+  return messages;
+}
+
 std::string recipe_config() {
   return code_block(kRecipesPage, kWholePage, "# /etc/redlock-run.conf\n");
 }

@@ -19,6 +19,7 @@ inline const std::string kLimitsPage = "man/redlock-run-limits.7.md";
 inline const std::string kRecipesPage = "man/redlock-run-recipes.7.md";
 inline const std::string kReferencePage = "man/redlock-run.1.md";
 inline const std::string kServersPage = "man/redlock-run-servers.7.md";
+inline const std::string kTroubleshootingPage = "man/redlock-run-troubleshooting.7.md";
 
 /// In place of a heading: all sections of the page.
 inline const std::string kWholePage;
@@ -44,6 +45,9 @@ std::string transcript(const std::string& page, const std::string& heading,
 /// fail the test if `page` has no such heading.
 std::multiset<std::string> every_code_block(const std::string& page, const std::string& heading);
 std::multiset<std::string> every_transcript(const std::string& page, const std::string& heading);
+
+/// The parts of messages that redlock-run-troubleshooting(7) explains.
+std::vector<std::string> explained_messages();
 
 /// The configuration file that redlock-run-recipes(7) assumes.
 std::string recipe_config();

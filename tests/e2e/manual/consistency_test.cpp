@@ -281,19 +281,8 @@ TEST_CASE("redlock-run(1) lists the exit statuses that --help lists") {
 /// message cannot be reworded or removed without a change to both.
 TEST_CASE("every message that the manual explains is expected by a test") {
   const std::string expected = expected_texts();
-  for (const MarkdownSection& section :
-       {section_of(kReferencePage, "Diagnostics"), section_of(kLimitsPage, "Skipped occurrences"),
-        section_of(kLimitsPage, "Other problems")}) {
-    CAPTURE(section.heading);
-    CHECK(contains(section.prose, "\n- "));
-    for (const std::string& line : lines_of(section.prose)) {
-      if (!line.starts_with("- ")) continue;
-      const MarkdownSection term{.prose = line.substr(0, line.find("**:"))};
-      CHECK_MESSAGE(!term.code_spans().empty(), "no message in: " << line);
-      for (const std::string& message : term.code_spans()) {
-        CHECK_MESSAGE(contains(expected, message), "no test expects: " << message);
-      }
-    }
+  for (const std::string& message : explained_messages()) {
+    CHECK_MESSAGE(contains(expected, message), "no test expects: " << message);
   }
 }
 

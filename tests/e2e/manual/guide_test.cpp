@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "e2e/manual/transcript_hosts.h"
 #include "e2e/recipes_zone.h"
 #include "e2e/virtual_time.h"
 #include "support/document.h"
@@ -35,17 +36,15 @@ Run start_nightly(Sandbox& sandbox, const std::string& options = "") {
   return run;
 }
 
-TEST_CASE("guide: a failed job is inspected and acknowledged") {
+TEST_CASE("guide: a failed job is acknowledged") {
   SKIP_UNLESS(is_privileged());
   const Sandbox sandbox(kGroupMember);
   const std::string zone = "TZ=" + NightlyZones().first_morning();
   CHECK_EXIT(sandbox.shell(zone + " redlock-run --schedule '30 2 * * *' nightly false").run(),
              exit_with(1));
-  CHECK(contains(run_procedure(sandbox, guide("Monitor the jobs", "--status nightly")),
-                 "nightly: free"));
   const Launch monitor = sandbox.shell("redlock-run -q --history --overdue 15m");
   CHECK_EXIT(monitor.run(), exit_with(1));
-  run_procedure(sandbox, guide("Monitor the jobs", "--pause 1s"));
+  run_procedure(sandbox, guide("Investigate a problem", "--pause 1s"));
   CHECK(wait_until([&] {
     return sandbox.shell("redlock-run --status nightly").run().termination == exit_with(0);
   }));
@@ -97,8 +96,9 @@ TEST_CASE("guide: a job is rerun after a failure, after a success and during a c
 
 struct FreezeSteps {
   std::string pause = guide("Freeze for a deployment", "--pause 30m");
-  std::string list = guide("Freeze for a deployment", "--list | awk");
-  std::string resume = guide("Freeze for a deployment", "--resume '*'");
+  std::string list = value_in(transcript(kGuidePage, "Freeze for a deployment", "--list"), "$ ");
+  std::string resume =
+      value_in(transcript(kGuidePage, "Freeze for a deployment", "--resume"), "$ ") + "\n";
 };
 
 TEST_CASE("guide: a freeze lists the running job, and only a job with -w runs afterwards") {
@@ -125,6 +125,21 @@ TEST_CASE("guide: a freeze lists the running job, and only a job with -w runs af
   run_procedure(sandbox, freeze.resume);
   CHECK_EXIT(waiter.wait(), exit_with(0));
   CHECK(sandbox.ran() == "delayed: report\n");
+}
+
+TEST_CASE("guide: repeating the commands of a freeze extends it") {
+  SKIP_UNLESS(is_privileged());
+  TranscriptHosts hosts;
+  const FreezeSteps freeze;
+  hosts.runner.run("web1", "redlock-run nightly true && redlock-run migrate true");
+  hosts.runner.run("web1", freeze.pause);
+  hosts.time.advance_to(25 * VirtualTime::kMinute);
+  hosts.runner.run("web1", freeze.pause);
+  hosts.time.advance_to(50 * VirtualTime::kMinute);
+  hosts.runner.run("web2", "redlock-run nightly true", 75);
+  hosts.runner.run("web2", "redlock-run migrate true");
+  hosts.time.advance_to(56 * VirtualTime::kMinute);
+  hosts.runner.run("web2", "redlock-run nightly true");
 }
 
 TEST_CASE("guide: a freeze does not block the deployment's own migration") {

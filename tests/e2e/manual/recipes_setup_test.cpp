@@ -1,5 +1,6 @@
 // Checks the set-up that all recipes share, and runs the examples in redlock-run(1) verbatim.
 #include <doctest/doctest.h>
+#include <signal.h>
 
 #include <algorithm>
 #include <set>
@@ -8,6 +9,7 @@
 
 #include "support/document.h"
 #include "support/lock_run.h"
+#include "support/phrases.h"
 #include "support/requirements.h"
 #include "support/sandbox.h"
 
@@ -56,8 +58,41 @@ TEST_CASE("the recipes assume the README's configuration file") {
   CHECK(contains(readme_block("tee /etc/redlock-run.conf"), line + "\nttl = auto'"));
 }
 
-TEST_CASE("the README's timer has the command line of the recipe") {
-  CHECK(contains(recipe("Existing systemd timer", "one-host.conf"), readme_block("ExecStart=")));
+TEST_CASE("the README's set-up keeps the server's data, and its check prints no warning") {
+  SKIP_UNLESS(is_privileged());
+  Sandbox sandbox;
+  sandbox.server().stop();
+  // In the sandbox, these are links to the host's files.
+  CHECK_EXIT(sandbox.shell("rm -f /etc/redis /etc/group").run(), exit_with(0));
+  sandbox.write("/etc/redis/redis.conf", "dir /srv\n");
+  sandbox.write("/etc/group", read_file("/etc/group") + "redlock:*:60902:\n");
+  sandbox.write("/usr/local/bin/sudo", "#!/bin/sh\n[ \"$1\" != -u ] || shift 2\nexec \"$@\"\n",
+                0755);
+  for (const char* program : {"apt", "systemctl", "groupadd", "usermod"})
+    sandbox.install_stub(std::string("/usr/local/bin/") + program);
+  const Launch server = sandbox.launch({"redis-server", "/etc/redis/redis.conf"});
+  const auto start_server = [&server] {
+    Run run = server.start();
+    run.run_until([&run] { return contains(run.out(), "Ready to accept connections"); });
+    return run;
+  };
+
+  // This test takes the place of systemctl.
+  Run before = start_server();
+  const std::string job = "redlock-run --once-for 1 job -- echo ran";
+  CHECK(sandbox.shell(job).run().out == "ran\n");
+  CHECK_EXIT(sandbox.launch({"sh", "-ec", readme_block("requirepass")}).run(), exit_with(0));
+  before.run_until([&before] { return contains(before.out(), "rewrite finished successfully"); });
+  before.signal(SIGKILL);
+  before.wait();
+  const Run after = start_server();
+
+  const ProcessResult check =
+      sandbox.launch({"sh", "-ec", readme_block("--check")}).env("USER", "root").run();
+  CHECK_EXIT(check, exit_with(0));
+  CHECK_MESSAGE(contains(check.out, "OK    persistence"), check.out);
+  CHECK_MESSAGE(!contains(check.out, "WARN"), check.out);
+  CHECK(contains(sandbox.shell(job).run().err, phrase::kAlreadyDone));
 }
 
 TEST_CASE("the shared set-up rejects a URL without the password, and users outside the group") {

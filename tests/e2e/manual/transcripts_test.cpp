@@ -27,12 +27,39 @@ void prepare_hung_job(TranscriptHosts& hosts) {
   hosts.runner.start("web2", "redlock-run --schedule '30 2 * * *' nightly sleep 600");
 }
 
+void prepare_miss_and_failure(TranscriptHosts& hosts) {
+  hosts.runner.run("web1", "redlock-run --schedule '30 2 * * *' nightly true");
+  hosts.time.advance_to(2 * VirtualTime::kDay);
+  hosts.runner.run("web2", "redlock-run --schedule '30 2 * * *' nightly false", 1);
+  hosts.time.advance_to(2 * VirtualTime::kDay + VirtualTime::kHour);
+}
+
+/// The guide's freeze began while backup was running, and has skipped a run of sync.
+void prepare_freeze(TranscriptHosts& hosts) {
+  hosts.runner.run("web1", "redlock-run --schedule '30 2 * * *' nightly true");
+  hosts.runner.run("web2", "redlock-run --schedule '30,50 2 * * *' sync true");
+  hosts.runner.start("web3", "redlock-run backup sleep 600");
+  hosts.time.advance_to(VirtualTime::kMinute);
+  hosts.runner.run("web1", line_in(guide("Freeze for a deployment", "--pause 30m"), "--pause"));
+  hosts.time.advance_to(25 * VirtualTime::kMinute);
+}
+
+void prepare_persistent_server(TranscriptHosts& hosts) {
+  hosts.use_real_clock();
+  hosts.sandbox.server().command({"CONFIG", "SET", "appendonly", "yes", "appendfsync", "always"});
+}
+
 TEST_CASE("every transcript shows what the program prints") {
   SKIP_UNLESS(is_privileged());
   // Only a transcript that depends on earlier runs or on files needs an entry.
   const std::map<std::string, void (*)(TranscriptHosts&)> preparations{
       {transcript(kReadme, kWholePage, "\norders "), prepare_four_jobs},
       {transcript(kGuidePage, "Stop a hung job", "--status nightly"), prepare_hung_job},
+      {transcript(kGuidePage, "Investigate a problem", "--history"), prepare_miss_and_failure},
+      {transcript(kGuidePage, "Rerun a job", "nightly"), prepare_miss_and_failure},
+      {transcript(kGuidePage, "Freeze for a deployment", "--list"), prepare_freeze},
+      {transcript(kGuidePage, "Freeze for a deployment", "--resume"), prepare_freeze},
+      {transcript(kTroubleshootingPage, "First steps", "--check"), prepare_persistent_server},
   };
   for (const std::string& page : user_documents()) {
     for (const std::string& block : every_transcript(page, kWholePage)) {
@@ -46,13 +73,13 @@ TEST_CASE("every transcript shows what the program prints") {
   }
 }
 
-TEST_CASE("the README shows the first mail of its check") {
+TEST_CASE("the guide shows the first mail of the check") {
   SKIP_UNLESS(is_privileged());
   TranscriptHosts hosts;
   prepare_four_jobs(hosts);
   const std::string command = value_in(readme_block("--remind 12h"), "*/15 * * * * ");
   // The pipe stands for cron, which gives the check no terminal.
-  const std::string mail = readme_block(phrase::kNoEarlierState);
+  const std::string mail = guide("Monitor the jobs", phrase::kNoEarlierState);
   CHECK(hosts.runner.difference("$ " + command + " 2>&1 | cat\n" + mail) == "");
 }
 

@@ -1,0 +1,161 @@
+// Provokes common failures and looks each message up in redlock-run-troubleshooting(7). Also
+// follows the answers on that page.
+#include <doctest/doctest.h>
+
+#include <algorithm>
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "e2e/manual/transcript_hosts.h"
+#include "e2e/virtual_time.h"
+#include "support/document.h"
+#include "support/lock_run.h"
+#include "support/phrases.h"
+#include "support/requirements.h"
+#include "support/sandbox.h"
+
+namespace redlock::test {
+namespace {
+
+struct CommonFailure {
+  /// A shell script, in which `admin` is redis-cli.
+  std::string script;
+  /// The entry of the page that has the remedy.
+  std::string entry;
+};
+
+/// Runs each script in turn. The page must have `entry`, and an entry for every line of output.
+void check_explained(const std::vector<CommonFailure>& failures) {
+  const Sandbox sandbox(kGroupMember);
+  // Packets for this address stay in the sandbox, and get no answer.
+  const Launch route({"ip", "route", "add", "192.0.2.1", "dev", "lo"});
+  CHECK_EXIT(Launch(route).under(sandbox.command_prefix()).run(), exit_with(0));
+  const std::vector<std::string> entries = explained_messages();
+  const std::string functions = "admin() { REDISCLI_AUTH=" + sandbox.password() +
+                                " redis-cli \"$@\" > /dev/null; }\n" + "exec 2>&1\n";
+  for (const auto& [script, entry] : failures) {
+    const std::string output = sandbox.shell(functions + script).run().out;
+    INFO(script << "\n" << output);
+    CHECK(std::ranges::count(entries, entry) == 1);
+    CHECK(contains(output, entry));
+    for (const std::string& line : lines_of(output)) {
+      const auto explains = [&line](const std::string& text) { return contains(line, text); };
+      CHECK_MESSAGE(std::ranges::any_of(entries, explains), "no entry for: " << line);
+    }
+  }
+}
+
+TEST_CASE("the page explains the messages about an unusable server") {
+  SKIP_UNLESS(is_privileged());
+  const std::string run = "redlock-run -q --connect-timeout 1s ";
+  check_explained({
+      {run + "-r redis://lock-1 job true", "cannot get the lock"},
+      {run + "-r redis://lock-1 job true", "connection refused"},
+      {run + "-r redis://192.0.2.1 job true", "no connection within"},
+      {run + "-r redis://no-such-host.invalid job true", "cannot resolve"},
+      {run + "-r rediss://lock-server job true", "gave up after"},
+      {run + "-r redis://lock-1 -r redis://lock-2 -r redis://lock-3 job true", "no quorum"},
+      {run + "-r redis://lock-server job true", "access refused"},
+      {run + "-r redis://:old-password@lock-server job true", "access refused"},
+      {run + "--config /dev/null job true", "no server was named"},
+      {"redlock-run -q --min-uptime 1d job true", "--min-uptime excludes it"},
+      {"admin CONFIG SET maxmemory 1; redlock-run -q job true; admin CONFIG SET maxmemory 0",
+       "OOM command not allowed"},
+      {"admin CONFIG SET min-replicas-to-write 1; " + run +
+           "job true; admin CONFIG SET min-replicas-to-write 0",
+       "NOREPLICAS"},
+      {run + "-r redis://:a-long-password@lock-server/99 job true", "cannot be used for locking"},
+      {"admin REPLICAOF lock-1 6379; " + run + "job true", "the server is a replica"},
+  });
+}
+
+TEST_CASE("the page explains the messages about a wrong command line or configuration") {
+  SKIP_UNLESS(is_privileged());
+  check_explained({
+      {"PATH=/no-such-directory; redlock-run job true", "redlock-run: not found"},
+      {"redlock-run -q job no-such-program", "cannot run"},
+      {"redlock-run -q sleep 1", "is NAME missing?"},
+      {"touch a.conf; chmod 0 a.conf; redlock-run --config a.conf job true",
+       "grant this user read permission"},
+      {"echo 'tll = 1m' > b.conf; redlock-run --config b.conf job true",
+       "unknown configuration key"},
+      {"echo 'ttl: auto' > c.conf; redlock-run --config c.conf job true", "syntax error"},
+      {"redlock-run -r redis://:a/b@lock-server job true", "invalid Redis URL"},
+      {"redlock-run -q --schedule Mon 02:30 report -- true", "the expression ends after"},
+      {"CRON_TZ=Europe/Atlantis redlock-run --schedule @daily job true", "unknown time zone"},
+      {"redlock-run -q --max-run 15M job true", "M means months"},
+      {"redlock-run -k 1m job true", "is too short for renewal interval"},
+      {"redlock-run -s job true", "there is no shared lock"},
+      {"redlock-run -n 9", "there is no descriptor form"},
+  });
+}
+
+TEST_CASE("the page explains the messages about a job that was not started or was stopped") {
+  SKIP_UNLESS(is_privileged());
+  const std::string held = "redlock-run a -- env -u REDLOCK_TOKEN redlock-run ";
+  const std::string yearly = "redlock-run --schedule @yearly ";
+  check_explained({
+      {"redlock-run -q --history --overdue 15m", "no runs with --schedule recorded"},
+      {"admin SET lock:foreign 1; redlock-run -q foreign true", "it never expires"},
+      {held + "a true", "held by"},
+      {held + "-q --schedule @yearly a true", "the lock is taken by other work"},
+      {"redlock-run --once-per 1h b true; redlock-run b true", "free again in"},
+      {"redlock-run --pause 1h a > /dev/null; redlock-run a true", "paused by"},
+      {yearly + "c true; " + yearly + "c true", "already done"},
+      {yearly + "-q d false; " + yearly + "d true", "no attempts left"},
+      {yearly + "-q --max-delay 1s e true", "did not start within"},
+      {"redlock-run -q --history d --overdue 1s", "overdue by"},
+      {"redlock-run -q --history d --within 1h", "no success recorded"},
+      {"redlock-run -q --history misspelled --overdue 1h", "no runs recorded"},
+      {"redlock-run -q --max-run 0.1 f sleep 600", "(--max-run): stopping it"},
+      {"exec redlock-run -q g -c 'kill -KILL $$'", "COMMAND was terminated by"},
+      {"redlock-run -q --ttl 3s h -c 'redlock-run --yes --break h > /dev/null; sleep 600'",
+       "lease lost"},
+      {"redlock-run --leftover kill i -c 'sleep 600 &'", "processes that it started still run"},
+  });
+}
+
+TEST_CASE("questions: a test with a prefix leaves the job's time unused, and is not monitored") {
+  SKIP_UNLESS(is_privileged());
+  TranscriptHosts hosts;
+  const std::string test =
+      transcript(kTroubleshootingPage, "How do I test a line without running the job?", "--prefix");
+  hosts.runner.run("web1", "redlock-run --schedule @yearly other true");
+  hosts.runner.run("web1", value_in(test, "web1$ "));
+  hosts.time.advance_to(VirtualTime::kHour);
+  hosts.runner.run("web1", "! redlock-run --history | grep trial");
+  hosts.runner.run("web2", "redlock-run --schedule '30 2 * * *' nightly false", 1);
+
+  const std::string forget = "redlock-run --prefix test: --forget trial --yes";
+  CHECK(contains(source_text(kTroubleshootingPage), forget));
+  hosts.runner.run("web1", forget);
+  CHECK(hosts.runner.difference(test) == "");
+}
+
+TEST_CASE("questions: staging takes the run of production, unless it has its own prefix") {
+  RedisServer server;
+  const VirtualTime time(server);
+  const auto run = [&time](const char* name, const char* prefix) {
+    return time.run({"--prefix", prefix, "--schedule", "30 2 * * *", name, "echo", "ran"});
+  };
+  CHECK(run("shared", "lock:").out == "ran\n");
+  CHECK(contains(run("shared", "lock:").err, phrase::kAlreadyDone));
+  CHECK(run("separate", "staging:").out == "ran\n");
+  CHECK(run("separate", "lock:").out == "ran\n");
+}
+
+TEST_CASE("questions: the monitor misses a job that succeeds only every third time") {
+  RedisServer server;
+  VirtualTime time(server);
+  for (std::int64_t step = 0; step < 9; ++step) {
+    time.advance_to(step * 5 * VirtualTime::kMinute);
+    const bool succeeds = step % 3 == 0;
+    CHECK_EXIT(time.run({"--schedule", "*/5 * * * *", "job", succeeds ? "true" : "false"}),
+               exit_with(succeeds ? 0 : 1));
+    CHECK(time.monitor() == exit_with(0));
+  }
+}
+
+}  // namespace
+}  // namespace redlock::test
