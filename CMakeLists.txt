@@ -11,6 +11,7 @@ set_property(CACHE RR_STATIC PROPERTY STRINGS OFF PARTIAL ON)
 option(CMAKE_POSITION_INDEPENDENT_CODE "Build a position-independent executable" ON)
 option(RR_WERROR "Treat warnings as errors" OFF)
 set(RR_SANITIZE "" CACHE STRING "Sanitizers to build with, such as address,undefined")
+set(RR_VERSION_SUFFIX "" CACHE STRING "Appended to the output of --version, such as the revision of a package")
 set(RR_HIREDIS_ROOT "${PROJECT_SOURCE_DIR}/build/deps/hiredis" CACHE PATH
     "Where scripts/deps/hiredis installs hiredis if the distribution's version is too old")
 
@@ -135,12 +136,7 @@ rr_add_layer(admin rr_inspect)
 rr_add_layer(run rr_job rr_guard)
 rr_add_layer(check rr_inspect)
 
-# In a release, --version includes the source date, as the package versions do.
-set(version ${PROJECT_VERSION})
-if(DEFINED ENV{SOURCE_DATE_EPOCH})
-  string(TIMESTAMP version "${version}-%Y%m%d.%H%M%S" UTC)
-endif()
-target_compile_definitions(rr_cli PRIVATE RR_VERSION="${version}")
+target_compile_definitions(rr_cli PRIVATE RR_VERSION="${PROJECT_VERSION}${RR_VERSION_SUFFIX}")
 
 add_executable(redlock-run src/main.cpp)
 target_link_libraries(redlock-run PRIVATE rr_cli rr_run rr_admin rr_check rr_hardening)

@@ -3,6 +3,7 @@
 
 #include <filesystem>
 #include <string>
+#include <vector>
 
 #include "base/static_build.h"
 #include "support/certificates.h"
@@ -54,6 +55,25 @@ TEST_CASE("the build does not override the caller's flags") {
        {" -O2", " -O3", " -Os", "protector-strong", "-U_FORTIFY", "no-pie"}) {
     CHECK_MESSAGE(!contains(commands, flag), flag);
   }
+}
+
+TEST_CASE("the version has a suffix only if the build asks for one") {
+  const TempDir dir;
+  const auto version_with = [&](const std::vector<std::string>& options) {
+    CHECK_EXIT(Launch({"cmake", "-S", RR_SOURCE_DIR, "-B", dir.path(), "-G", RR_GENERATOR,
+                       "-DBUILD_TESTING=OFF"})
+                   .args(options)
+                   .env("SOURCE_DATE_EPOCH", "1700000000")
+                   .run(),
+               exit_with(0));
+    const std::string commands = read_file(dir.file("compile_commands.json"));
+    const std::size_t start = commands.find_first_of("0123456789", commands.find("-DRR_VERSION="));
+    REQUIRE(start != std::string::npos);
+    return commands.substr(start, commands.find('\\', start) - start);
+  };
+  const std::string plain = version_with({});
+  CHECK_MESSAGE(plain.find_first_not_of("0123456789.") == std::string::npos, plain);
+  CHECK(version_with({"-DRR_VERSION_SUFFIX=-3"}) == plain + "-3");
 }
 
 TEST_CASE("TLS can be configured through a pipe") {
