@@ -1,0 +1,124 @@
+// scripts/setup, and the scripts that call it, on systems where it cannot install the dependencies.
+#include <doctest/doctest.h>
+
+#include <filesystem>
+#include <regex>
+#include <string>
+
+#include "support/launch.h"
+#include "support/requirements.h"
+#include "support/temp_dir.h"
+#include "support/text.h"
+
+namespace redlock::test {
+namespace {
+
+constexpr const char* kContainerBuild = "docker build -f scripts/packaging/Containerfile";
+
+/// A copy of the scripts, with a PATH that has only basic tools and stubs, so that nothing can be
+/// installed or built.
+class SystemWithoutApt {
+ public:
+  SystemWithoutApt() {
+    std::filesystem::copy(RR_SOURCE_DIR "/scripts", dir_.file("scripts"),
+                          std::filesystem::copy_options::recursive);
+    std::filesystem::create_directory(dir_.file("bin"));
+    const std::string link = R"sh(for tool; do ln -s "$(command -v "$tool")" bin; done)sh";
+    CHECK_EXIT(Launch({"sh", "-c", link, "-", "bash", "dirname", "env", "grep", "mkdir", "mktemp",
+                       "nproc", "sed", "sort", "tail", "tr"})
+                   .cwd(dir_.path())
+                   .run(),
+               exit_with(0));
+    // scripts/setup would use these on a file in /usr/sbin.
+    stub("bin/tee", "while read -r _; do :; done");
+    stub("bin/chmod", "");
+    stub("bin/rm", "");
+    stub("bin/cmake", "echo cmake \"$@\"");
+    stub("bin/ctest", "echo '  Test #1: unit.example'; echo ctest \"$@\"");
+  }
+
+  void stub(const std::string& path, const std::string& script) const {
+    std::filesystem::create_directories(std::filesystem::path(dir_.file(path)).parent_path());
+    std::filesystem::remove(dir_.file(path));  // never write through a link to a real tool
+    dir_.write(path, "#!/bin/sh\n" + script + "\n", 0755);
+  }
+
+  Launch script(const std::string& name) const {
+    return Launch({dir_.file("bin/env"), "PATH=" + dir_.file("bin"), "TMPDIR=" + dir_.path(),
+                   dir_.file("scripts/" + name)});
+  }
+
+ private:
+  TempDir dir_;
+};
+
+TEST_CASE("without apt, scripts/test builds and runs the tests, and lists the requirements once") {
+  const ProcessResult result = SystemWithoutApt().script("test").run();
+  CHECK_EXIT(result, exit_with(0));
+  CHECK(contains(result.out, "cmake --build --preset release --target unit\n"));
+  CHECK(contains(result.out, "ctest --preset release -j"));
+  CHECK(contains(result.err, kContainerBuild));
+  CHECK(result.err.find(kContainerBuild) == result.err.rfind(kContainerBuild));
+}
+
+TEST_CASE("without apt, scripts/fuzz and scripts/sanitize run") {
+  const SystemWithoutApt system;
+  system.stub("build/asan/tests/fuzz", "echo fuzzed");
+  const ProcessResult fuzz = system.script("fuzz").run();
+  CHECK_EXIT(fuzz, exit_with(0));
+  CHECK(contains(fuzz.out, "fuzzed"));
+  const ProcessResult sanitize = system.script("sanitize").run();
+  CHECK_EXIT(sanitize, exit_with(0));
+  CHECK(contains(sanitize.out, "ctest --preset asan"));
+}
+
+TEST_CASE("without apt, scripts/setup lists everything that the build and the tests require") {
+  const ProcessResult result = SystemWithoutApt().script("setup").run();
+  CHECK_EXIT(result, exit_with(1));
+  CHECK(contains(result.err, kContainerBuild));
+  // The groups of each match of `pattern` in `file` are a name and, optionally, a version.
+  const auto check_listed = [&](const std::string& file, const std::string& pattern) {
+    CAPTURE(pattern);
+    const std::string text = read_file(RR_SOURCE_DIR "/" + file);
+    const std::regex expression(pattern);
+    std::sregex_iterator match(text.begin(), text.end(), expression);
+    CHECK(match != std::sregex_iterator());
+    for (; match != std::sregex_iterator(); ++match) {
+      const std::string version = match->str(2);
+      const std::string wanted = match->str(1) + (version.empty() ? "" : " " + version);
+      CHECK_MESSAGE(std::regex_search(result.err, std::regex(wanted, std::regex::icase)), wanted);
+    }
+  };
+  for (const char* file : {"CMakeLists.txt", "tests/CMakeLists.txt"}) {
+    check_listed(file, R"(find_package\((?!PkgConfig)(\w+) ([\d.]*))");
+  }
+  check_listed("CMakeLists.txt", R"((cmake)_minimum_required\(VERSION ([\d.]+))");
+  check_listed("CMakeLists.txt", R"(([a-z]+)(?:_ssl)?>=([\d.]+))");
+  check_listed("src/README.md", R"(requires (glibc) ([\d.]+))");
+  check_listed("scripts/setup", R"(\[e2e\.[\w.]+\]='([a-z\d.]+))");
+}
+
+TEST_CASE("scripts/setup points to the Containerfile if apt cannot provide the packages") {
+  SKIP_UNLESS(can_unshare());
+  const SystemWithoutApt system;
+  system.stub("bin/dpkg-query", "exit 1");
+  system.stub("bin/apt-get", "exit 100");
+  const std::string mount = R"(mount --bind "$0" /etc/os-release && exec "$@")";
+  const auto check_fails = [&](const std::string& os_release, const std::string& reason) {
+    const TempDir dir;
+    const ProcessResult result =
+        system.script("setup")
+            .under(unshare_command({"--mount", "--propagation", "private", "sh", "-c", mount,
+                                    dir.write("os-release", os_release)}))
+            .run();
+    CHECK_EXIT(result, exit_with(1));
+    CHECK_MESSAGE(contains(result.err, reason), result.err);
+    CHECK(contains(result.err, kContainerBuild));
+  };
+  check_fails("VERSION_CODENAME=jammy\n", "jammy are too old");
+  check_fails("VERSION_CODENAME=virginia\nUBUNTU_CODENAME=jammy\n", "jammy are too old");
+  check_fails("VERSION_CODENAME=trixie\n", "apt-get install failed");
+}
+
+}  // namespace
+}  // namespace redlock::test
