@@ -17,6 +17,8 @@
 namespace redlock::test {
 namespace {
 
+constexpr std::size_t kWrapIndent = 4;
+
 struct TranscriptStep {
   std::string host;
   std::string command;
@@ -41,7 +43,10 @@ std::vector<TranscriptStep> parse_transcript(const std::string& block) {
       steps.push_back(*step);
     } else {
       REQUIRE_MESSAGE(!steps.empty(), "a transcript must start with a prompt:\n" << block);
-      steps.back().output += line + '\n';
+      std::string& output = steps.back().output;
+      const bool is_wrapped = !output.empty() && line.find_first_not_of(' ') == kWrapIndent;
+      if (is_wrapped) output.back() = ' ';
+      output += line.substr(is_wrapped ? kWrapIndent : 0) + '\n';
     }
   }
   REQUIRE_MESSAGE(!steps.empty(), "the transcript is empty");

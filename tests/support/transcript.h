@@ -12,6 +12,9 @@
 // Each command has its own shell, which inherits only `$?`. A run that ends with ` &` continues in
 // the background, and the next command starts as soon as the run has started its COMMAND.
 //
+// A long line of output may be wrapped at a space: an indent of exactly four spaces continues the
+// previous line.
+//
 // The output must match exactly, except that a value of one of these kinds matches any other value
 // of the same kind:
 //

@@ -30,6 +30,12 @@ TEST_CASE("a transcript is recognized by a prompt in any line") {
   CHECK_FALSE(is_transcript("$new --pause inf cleanup\necho 5$ each\n\n  $ indented\n"));
 }
 
+TEST_CASE("a line of a transcript continues on one that is indented by exactly four spaces") {
+  CHECK(difference_in_plain_shell("$ echo a b c\na\n    b\n    c\n") == "");
+  CHECK(difference_in_plain_shell("$ echo a b\na\n  b\n") != "");
+  CHECK(difference_in_plain_shell("$ echo a; echo b\na\n    b\n") != "");
+}
+
 TEST_CASE("a varying value in a transcript matches any other of its kind") {
   CHECK(outputs_match("since 2026-12-27 10:25:00", "since 2030-01-07 02:30:01"));
   CHECK(outputs_match("'2026-12-27T02:30'", "'2030-01-07T02:30'"));
