@@ -208,11 +208,18 @@ std::string AcquireLogger::retry_prefix(TimePoint now) const {
 
 std::string AcquireLogger::progress_text(TimePoint now) const {
   const std::optional<core::ServerReport>& report = run_.lease().last_held();
-  const bool held = report && report->may_be_held(now) && run_.lease().is_last_seen_held();
+  // A run far back in the queue polls so rarely that the lease in its last report can have ended.
+  const bool is_current = report && report->may_be_held(now);
+  const bool held = report && run_.lease().is_last_seen_held() &&
+                    (is_current || reasons_.of_servers(false, now).empty());
   const std::optional<Duration> span = current_limit(held).span();
   const std::string limit = span ? " of " + format_duration(*span) : "";
   std::string why = held ? describe_holder(now) : reasons_.of_servers(true, now);
   if (why.empty()) why = describe_holder(now);
+  if (held && !is_current) {
+    why = fmt::format("as of {} ago, {}", format_duration(now - report->received_at),
+                      describe_holder(report->received_at));
+  }
   return fmt::format("waiting for {}{}{}: {}", format_duration(now - started_at_), limit,
                      runs_ahead_text(run_.lease()), why);
 }

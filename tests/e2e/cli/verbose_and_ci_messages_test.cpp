@@ -73,6 +73,22 @@ TEST_CASE("a pipeline's log has the holder's note in the first message and in th
   CHECK_EXIT(holder.wait(), exit_with(0));
 }
 
+TEST_CASE("a run far back in the queue still names the holder between its polls") {
+  RedisServer server;
+  const TempDir dir;
+  Run holder = probe_job(server, {"--ttl", "3s"}, {"await", dir.file("go")}).start();
+  holder.run_until([&] { return server.exists(kJobKey); });
+  const Launch waiter = redlock(server, {"-w", "10m", "job", "true"});
+  const std::array ahead{waiter.start(), waiter.start(), waiter.start(), waiter.start()};
+  REQUIRE(wait_until([&] { return server.command({"ZCARD", "{lock:job}:waiters"}).integer == 4; }));
+  const Terminal terminal;
+  const Run last = Launch(waiter).env("TERM", "xterm").on_terminal(terminal.path()).start();
+  std::string shown;
+  CHECK(
+      wait_until([&] { return contains(shown += terminal.shown(), " ago, " + phrase::kHeldBy); }));
+  CHECK_MESSAGE(!contains(shown, "another client"), shown);
+}
+
 TEST_CASE("a daemon that outlives the job is reported only with -v") {
   RedisServer server;
   for (const bool verbose : {true, false}) {
