@@ -41,8 +41,12 @@ std::string unescape(std::string arg) {
 /// The message for an unknown option. It omits any attached value, which could be a password.
 std::string unknown_option(const std::string& arg) {
   const std::string name = unescape(arg).substr(0, arg.starts_with("--") ? arg.find('=') : 2);
-  if (const std::string_view error = flock_option_error(name); !error.empty())
-    return std::string(error);
+  if (const std::string_view error = flock_option_error(name); !error.empty()) {
+    // In a word such as -status, the letter was not meant as an option of flock.
+    const bool is_word = name.size() == 2 && arg.size() > 3 && !is_digit(arg[3]);
+    return is_word ? "unknown option " + name + "; a long option needs two dashes"
+                   : std::string(error);
+  }
   const std::string hint = suggest(name, Origin::command_line);
   return "unknown option " + name + (hint.empty() ? "; see --help" : hint);
 }

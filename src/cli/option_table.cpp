@@ -320,7 +320,7 @@ constexpr Option kOptions[] = {
      kAction | kCommon},
     {kInspection, "--pause", "DUR",
      "do not start NAME, or the jobs matching GLOB,\non any host for DUR", store_pause,
-     kAction | kRejectsVariable | kMayBeMonths},
+     kAction | kRejectsVariable},
     {kInspection, "--resume", "",
      "end the pause of NAME, or of the jobs matching\nGLOB unless it was set by name",
      store_action<Action::resume>, kAction | kRejectsVariable},

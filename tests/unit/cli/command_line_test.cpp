@@ -50,6 +50,7 @@ const CommandLineRow kRows[] = {
     {"an unknown long option", {"--zz", "job"}, {"unknown option --zz"}, "job", {}},
     {"an unknown option with a value", {"--zz=1", "job"}, {"unknown option --zz"}, "job", {}},
     {"an unknown short option", {"-Zn", "job"}, {"unknown option -Z"}, "job", {}},
+    {"a long option with one dash", {"-status", "job"}, {"unknown option -s"}, "job", {}},
     {"a negative number", {"-5", "-q", "job"}, {"quiet", "unknown option -5"}, "job", {}},
     {"a dash in combined flags",
      {"-q-json", "--json", "job"},

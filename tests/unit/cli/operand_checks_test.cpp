@@ -145,7 +145,7 @@ TEST_CASE("the unit M means months, and is reported as an error unless that is p
   CHECK(accepted_config(check_of("--overdue", "15M")).inspect.overdue ==
         accepted_config(check_of("--overdue", "15months")).inspect.overdue);
   for (const Words& args :
-       {check_of("--overdue", "1M"), check_of("--within", "5M"), Words{"--pause", "30M", "job"},
+       {check_of("--overdue", "1M"), check_of("--within", "5M"), Words{"--pause", "2M", "job"},
         Words{"-w", "1M", "job", "true"}, Words{"--max-run", "1h30M", "job", "true"},
         Words{"--connect-timeout", "2M", "job", "true"},
         Words{"--schedule", "@daily", "--max-delay", "10M", "job", "true"}}) {
@@ -153,7 +153,7 @@ TEST_CASE("the unit M means months, and is reported as an error unless that is p
   }
   for (const Words& args :
        {check_of("--overdue", "15m"), check_of("--overdue", "15months"), check_of("--within", "4M"),
-        Words{"--history", "--overdue", "1h", "--remind", "1M"}, Words{"--pause", "2M", "job"},
+        Words{"--history", "--overdue", "1h", "--remind", "1M"},
         Words{"--note", "15M", "job", "true"}, Words{"-w", "1M", "-w", "1m", "job", "true"}}) {
     CHECK(accepted_config(args).warnings.empty());
   }
