@@ -175,6 +175,22 @@ TEST_CASE(
   }
 }
 
+TEST_CASE("a converted script is refused if another one sources it, or if it has no #! line") {
+  SKIP_UNLESS(is_privileged());
+  const ScriptHostWithShells host;
+  const std::string inner = FlockScript{"/bin/sh", "", ""}.with_restart();
+  host.sandbox.write("/srv/inner", inner, 0755);
+  for (const std::string& shell : kScriptShells) {
+    host.check_refused(FlockScript{shell, ". ./inner\n", ""}.with_restart(), {"./script"},
+                       "must start on line 2");
+  }
+  host.sandbox.write("/srv/inner", "# no shell" + inner.substr(inner.find('\n')), 0755);
+  host.check_refused("#!/bin/bash\n./inner\n", {"./script"}, "must start on line 2");
+  host.check_refused(FlockScript{"/bin/bash", "", ""}.with_first_line(),
+                     {"sh", "-c", "echo '. ./script' | bash --norc -i"},
+                     "execute this script directly");
+}
+
 TEST_CASE("a script that a converted script starts does not skip its own lock") {
   SKIP_UNLESS(is_privileged());
   const ScriptHostWithShells host;
@@ -242,6 +258,9 @@ TEST_CASE("a locked function has the variables, functions, options and input of 
            {"DRY_RUN=1\n", "[ -n \"${DRY_RUN-}\" ] || echo deployed\nenv | grep -c DRY_RUN\n"},
            {"list=(a 'b c')\ndeclare -A map=([k]=$'v\\nw')\nreadonly fixed=1\n",
             "printf '[%s]' \"${list[@]}\" \"${map[k]}\" \"$fixed\" \"$0\" \"$@\"\n"},
+           {"declare -A count\nIFS=,\n", "count[eu]=1\ncount[us]=2\necho \"${count[eu]} $*\"\n"},
+           {"set -E\ntrap 'exit 3' ERR\n", "false\necho continued\n"},
+           {"set -e\nexport SHELLOPTS\n", "echo \"$-\" | tr -d c\n"},
            {"set -euo pipefail\n", "false | true\necho continued\n"},
            {"shopt -s extglob nullglob\nkind() { case $1 in +(-)*) echo option ;; esac; }\n",
             "kind \"$1\"\necho no-such-*\n"},
