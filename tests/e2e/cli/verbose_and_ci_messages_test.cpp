@@ -82,6 +82,7 @@ TEST_CASE("a run far back in the queue still names the holder between its polls"
   const std::array ahead{waiter.start(), waiter.start(), waiter.start(), waiter.start()};
   REQUIRE(wait_until([&] { return server.command({"ZCARD", "{lock:job}:waiters"}).integer == 4; }));
   const Terminal terminal;
+  terminal.resize(24, 200);
   const Run last = Launch(waiter).env("TERM", "xterm").on_terminal(terminal.path()).start();
   std::string shown;
   CHECK(
