@@ -606,7 +606,7 @@ TEST_CASE("a job is behind if a run after a missed time has failed") {
 
 TEST_CASE("a monitor that cannot compute the schedule uses the stored times") {
   Nightly job;
-  std::string remedy = "install tzdata";
+  std::string remedy = "tzdata";  // whether to install or update it depends on the machine
   SUBCASE("an unknown zone") {
     job.stored_zone = "Mars/Olympus";
   }
