@@ -1,12 +1,14 @@
 // Decides the due time of a job, by four rules:
 //   1. A job is due at the first scheduled time after its last success. A new job or schedule is
 //      due from its first run.
-//   2. While a run for that time holds the lock, the job is due one scheduled time later.
-//   3. A time inside a pause is excused, and listed as skipped. A pause excuses no other time.
-//   4. --pause NAME also acknowledges an earlier miss or failure, and says so.
-// A time whose run has failed stays due until a later success or rule 4, even if an earlier success
-// has covered it, it was inside a pause or the schedule has changed. "Due time" in redlock-run(1)
-// has examples.
+//   2. While a run for that time, or a manual run, holds the lock, the job is due one scheduled
+//      time later.
+//   3. A time inside a pause, or up to 5s before it, is excused, and listed as skipped. A pause
+//      excuses no other time.
+//   4. --pause NAME also acknowledges an earlier miss or failure, and says so. It does not
+//      acknowledge a run that is still in progress, so that run is reported if it fails.
+// A failure takes precedence over the first three rules: if the run for a scheduled time has
+// failed, the job stays due at that time. "Due time" in redlock-run(1) has examples.
 #pragma once
 
 #include "base/wall_time.h"
