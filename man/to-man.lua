@@ -113,7 +113,9 @@ local function title(heading, meta)
   -- The first line enables tables. Text is neither hyphenated nor justified, in old and new groff.
   return roff(table.concat({
     '\'\\" t',
-    ('.TH %s %s %s "redlock-run %s"'):format(name:upper(), section, meta.date, meta.version),
+    -- The default name of the manual would overlap the longest title.
+    ('.TH %s %s %s "redlock-run %s" redlock-run'):format(
+      name:upper(), section, meta.date, meta.version),
     '.nr HY 0', '.ds AD l', '.nh', '.ad l',
     '.SH NAME', name .. ' \\- ' .. summary,
   }, '\n'))
