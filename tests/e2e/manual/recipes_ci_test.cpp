@@ -184,8 +184,9 @@ TEST_CASE("CI: a cancellation frees the lock, even if the step has started a dae
   for (const bool github : {true, false}) {
     CAPTURE(github);
     CiRunner runner(kGroupMember);
+    // The daemon's parent must still be running, because only then does the run wait for it.
     runner.set_deployment(
-        "setsid -f sh -c 'echo daemon >> /srv/ran; exec sleep 600' > /dev/null 2>&1\nsleep 600\n");
+        "setsid sh -c 'echo daemon >> /srv/ran; exec sleep 600' > /dev/null 2>&1 &\nwait\n");
     Run job = runner.deployment(github).start();
     job.run_until([&] { return !runner.sandbox.ran().empty(); });
     // GitHub Actions signals the step's process, and GitLab the job's process group.
