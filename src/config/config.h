@@ -82,8 +82,10 @@ struct LeaseDetails {
   std::string occurrence = {};
 };
 
+inline constexpr const char* kDefaultPrefix = "lock:";
+
 struct LockConfig {
-  std::string prefix = "lock:";
+  std::string prefix = kDefaultPrefix;
   /// `name` and `key` are empty if the action is not about a single lock.
   LockName name;
   LockKey key;

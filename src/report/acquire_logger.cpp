@@ -341,17 +341,15 @@ void AcquireLogger::log_hidden_pause(const core::ServerReply& reply) {
 void AcquireLogger::log_already_done() {
   const core::Start success = run_.lease().result().value_or(core::Start());
   const bool signalled = store::details_of(success).forwarded_signal != 0;
-  log_.warning(
-      already_done_text(config_.lock.name, config_.lock.occurrence.id,
-                        origin_text(success) + (signalled ? " and " + ending_text(success) : "")));
+  log_.warning(already_done_text(
+      config_.lock, origin_text(success) + (signalled ? " and " + ending_text(success) : "")));
 }
 
 /// Warns that no attempts are left; that is no error, because the failed run has logged its own. If
 /// the last attempt died without a result, logs nothing: IncidentFinder reports that.
 void AcquireLogger::log_exhausted() {
   if (core::unfinished_last_attempt(run_.lease(), {core::Ending::exhausted})) return;
-  log_.warning(
-      exhausted_text(config_.lock.name, config_.lock.occurrence.id, run_.lease().other_starts()));
+  log_.warning(exhausted_text(config_.lock, run_.lease().other_starts()));
 }
 
 }  // namespace redlock::report

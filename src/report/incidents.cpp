@@ -218,7 +218,7 @@ std::optional<Incident> IncidentFinder::unfinished(const core::Verdict& verdict)
   Incident incident;
   if (const std::optional<core::Start> last = core::unfinished_last_attempt(lease_, verdict)) {
     incident.unfinished_run = last->run.substr(0, store::kIdDigits);
-    incident.message = exhausted_text(config_.lock.name, occurrence_.id, lease_.other_starts());
+    incident.message = exhausted_text(config_.lock, lease_.other_starts());
   } else if (const auto run = lease_.unfinished_run(); run && is_skipped(verdict) && !granted_) {
     incident.unfinished_run = run->id;
     incident.message = unfinished_text(run->origin);
@@ -271,7 +271,7 @@ std::optional<Incident> IncidentFinder::early_success(const core::Verdict& verdi
       fmt::format("it was done too early, at {}, by a run {}, whose clock was {} that of "
                   "this host; synchronize the clocks; to run it again, first use {}",
                   local_time(started), origin_text(success), offset_text(ahead),
-                  forget_arguments(config_.lock.name, occurrence_.id)));
+                  forget_arguments(config_.lock)));
 }
 
 std::optional<Incident> IncidentFinder::either_day(const core::Verdict& verdict) const {

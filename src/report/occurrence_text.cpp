@@ -24,7 +24,8 @@ std::string shell_argument(std::string_view value, const char* placeholder) {
   if (value.starts_with('-') || printable_occurrence(value) != value) return placeholder;
   constexpr std::string_view kLiteral =
       "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789+,-./:@_";
-  if (value.find_first_not_of(kLiteral) == std::string_view::npos) return std::string(value);
+  if (!value.empty() && value.find_first_not_of(kLiteral) == std::string_view::npos)
+    return std::string(value);
   std::string quoted = "'";
   for (const char c : value) quoted += c == '\'' ? std::string(R"('\'')") : std::string(1, c);
   return quoted + '\'';
@@ -67,18 +68,22 @@ WallTime start_time(const core::Start& start) {
   return store::parse_holder(start.token).value_or(store::Holder()).since;
 }
 
-std::string forget_arguments(const LockName& name, std::string_view id) {
-  return fmt::format("--forget {} --once-for {}", shell_argument(name.get(), "NAME"),
-                     shell_argument(id, "ID"));
+std::string forget_arguments(const config::LockConfig& lock) {
+  std::string text =
+      fmt::format("--forget {} --once-for {}", shell_argument(lock.name.get(), "NAME"),
+                  shell_argument(lock.occurrence.id, "ID"));
+  if (lock.prefix != config::kDefaultPrefix)
+    text += " --prefix " + shell_argument(lock.prefix, "PREFIX");
+  return text;
 }
 
-std::string already_done_text(const LockName& name, std::string_view id, std::string_view details) {
-  return fmt::format("already done: {} ran {}; to run it again, first use {}", occurrence_name(id),
-                     details, forget_arguments(name, id));
+std::string already_done_text(const config::LockConfig& lock, std::string_view details) {
+  return fmt::format("already done: {} ran {}; to run it again, first use {}",
+                     occurrence_name(lock.occurrence.id), details, forget_arguments(lock));
 }
 
-std::string exhausted_text(const LockName& name, std::string_view id, const core::Starts& starts) {
-  std::string text = "no attempts left for " + occurrence_name(id);
+std::string exhausted_text(const config::LockConfig& lock, const core::Starts& starts) {
+  std::string text = "no attempts left for " + occurrence_name(lock.occurrence.id);
   // `starts` can be empty, because a late reply may have cancelled a start since the decision.
   if (!starts.empty()) {
     const core::Start& last = *std::ranges::max_element(starts, {}, start_time);
@@ -89,7 +94,7 @@ std::string exhausted_text(const LockName& name, std::string_view id, const core
   }
   return fmt::format("{}; to retry, use --attempts {}, or first use {}", text,
                      starts.size() < core::kMaxStarts ? std::to_string(starts.size() + 1) : "inf",
-                     forget_arguments(name, id));
+                     forget_arguments(lock));
 }
 
 std::string unfinished_text(std::string_view origin) {

@@ -4,8 +4,8 @@
 #include <string>
 #include <string_view>
 
-#include "base/strong.h"
 #include "base/wall_time.h"
+#include "config/config.h"
 #include "core/occurrence.h"
 
 namespace redlock::report {
@@ -25,13 +25,14 @@ std::string ending_text(const core::Start& start);
 /// When `start` began, by the clock of its host; kEpoch, which sorts first, if that is unknown.
 WallTime start_time(const core::Start& start);
 
-/// The arguments that let the occurrence `id` run again, quoted for a shell: "--forget NAME
-/// --once-for ID". A value that cannot be printed as such an argument is left as its placeholder.
-std::string forget_arguments(const LockName& name, std::string_view id);
+/// The arguments that let the occurrence of `lock` run again, quoted for a shell: "--forget NAME
+/// --once-for ID", and --prefix unless that is the default, because the name would otherwise denote
+/// another job. A value that cannot be printed as such an argument is left as its placeholder.
+std::string forget_arguments(const config::LockConfig& lock);
 /// The message for a skipped run: "already done: occurrence 'ID' ran DETAILS; to run it again...".
-std::string already_done_text(const LockName& name, std::string_view id, std::string_view details);
+std::string already_done_text(const config::LockConfig& lock, std::string_view details);
 /// The message for an occurrence that has no attempts left, given the starts that count.
-std::string exhausted_text(const LockName& name, std::string_view id, const core::Starts& starts);
+std::string exhausted_text(const config::LockConfig& lock, const core::Starts& starts);
 /// The message for a previous holder without a result, given its core::PastRun::origin.
 std::string unfinished_text(std::string_view origin);
 

@@ -81,7 +81,7 @@ StepResult check_command(const config::Config& config, ProcessContext& context, 
     log.error(problem);
     return {{{core::Ending::not_executable, error}, {config::exec_failure_code(error)}}};
   }
-  log.warning(report::already_done_text(config.lock.name, config.lock.occurrence.id, result));
+  log.warning(report::already_done_text(config.lock, result));
   log.warning(problem);
   notify_already_done(config.tree, config::get_process_env);
   return {{{core::Ending::already_done}, {0}}};

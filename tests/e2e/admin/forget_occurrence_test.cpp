@@ -314,5 +314,24 @@ TEST_CASE("a refusal shows arguments that a shell passes to --forget unchanged, 
   CHECK_EXIT(forget(job, "a\tb"), exit_with(0));
 }
 
+TEST_CASE(
+    "the arguments in a refusal do not forget the job of the same name under another prefix") {
+  const RedisServer server;
+  const Args job{"--once-for", "v1", "job", "echo", "ran"};
+  CHECK(redlock(server, job).run().out == "ran\n");
+  for (const char* const prefix : {"test:", "team a:", ""}) {
+    CAPTURE(prefix);
+    const auto run = [&] { return redlock(server, {"--prefix", prefix}).args(job).run(); };
+    CHECK(run().out == "ran\n");
+    const std::string message = run().err;
+    const std::size_t at = message.find("--forget ");
+    REQUIRE_MESSAGE(at != std::string::npos, message);
+    const std::string script = R"("$0" -r "$1" --yes )" + message.substr(at);
+    CHECK_EXIT(Launch({"sh", "-c", script, binary(), server.url()}).run(), exit_with(0));
+    CHECK(run().out == "ran\n");
+    CHECK(contains(redlock(server, job).run().err, phrase::kAlreadyDone));
+  }
+}
+
 }  // namespace
 }  // namespace redlock::test::forget_occurrence
