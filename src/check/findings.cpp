@@ -87,7 +87,14 @@ class ServerChecks {
     findings_.push_back({severity, std::move(category), std::move(text)});
   }
 
-  std::string user() const { return facts_.url.user.empty() ? "default" : facts_.url.user; }
+  /// The advice to give `rules` to the user. The command has a line of its own, which is not
+  /// wrapped, because its first part would also be a valid command.
+  std::string acl_remedy(const std::string& rules) const {
+    return fmt::format(
+        "run this in redis-cli on every node:\n  ACL SETUSER {} {}\n"
+        "Save it with CONFIG REWRITE or ACL SAVE, and repeat --check",
+        facts_.url.user.empty() ? "default" : facts_.url.user, rules);
+  }
 
   /// The server's error for the tested `command`; empty if it has succeeded.
   std::string error_of(const std::string& command) const {
@@ -199,8 +206,7 @@ class ServerChecks {
       add_rules(missing, failure->first, failure->second);
     }
     if (!missing.empty()) {
-      add(Severity::bad, "rights",
-          fmt::format("missing permissions: ACL SETUSER {}{}", user(), missing));
+      add(Severity::bad, "rights", "missing permissions; " + acl_remedy(missing.substr(1)));
     }
     bool has_optional = true;
     for (const OptionalPermission& permission : kOptionalPermissions)
@@ -227,10 +233,9 @@ class ServerChecks {
       report_record_error();
     } else if (!facts_.archive_error.empty()) {
       add(Severity::warning, "occurrences",
-          fmt::format("only the last 128 IDs of a job stay done: {}; allow its archives with ACL "
-                      "SETUSER {} ~{{{}}}:archive/*",
-                      redis::classify_error(facts_.archive_error).reason, user(),
-                      lock_pattern().get()));
+          fmt::format("only the last 128 IDs of a job stay done: {}; to allow its archives, {}",
+                      redis::classify_error(facts_.archive_error).reason,
+                      acl_remedy("~{" + lock_pattern().get() + "}:archive/*")));
     }
     check_pause_key();
   }
@@ -240,7 +245,7 @@ class ServerChecks {
   void check_pause_key() {
     const std::string effect = "--pause and --resume fail, and runs can start during a pause";
     const std::string remedy =
-        fmt::format("; allow it with ACL SETUSER {} ~{}", user(), store::pause_key(lock_pattern()));
+        "; to allow it, " + acl_remedy("~" + store::pause_key(lock_pattern()));
     if (!facts_.pause_error.empty()) {
       add(Severity::warning, "pause",
           fmt::format("{}: {}{}", effect, redis::classify_error(facts_.pause_error).reason,
@@ -257,8 +262,7 @@ class ServerChecks {
     std::string text = "--schedule and --once-for cannot access their record: " +
                        redis::classify_error(facts_.record_error).reason;
     if (redis::is_denied_by_acl(facts_.record_error)) {
-      text += fmt::format("; allow it with ACL SETUSER {} ~{}", user(),
-                          store::occurrence_key(lock_pattern()));
+      text += "; to allow it, " + acl_remedy("~" + store::occurrence_key(lock_pattern()));
     }
     add(config_.lock.occurrence.exists() ? Severity::bad : Severity::warning, "occurrences",
         std::move(text));
@@ -301,6 +305,11 @@ class ServerChecks {
         "add --{} to the server's command line, because it has no configuration file", setting);
   }
 
+  /// Settings are not replicated, so a failover would undo a change on the master alone.
+  const char* replica_hint() const {
+    return facts_.info.number("connected_slaves") > 0 ? "\nDo the same on each replica" : "";
+  }
+
   /// The advice for enabling AOF. It uses CONFIG SET, because a server that first enables AOF at
   /// startup loads an empty AOF instead of its snapshot.
   std::string aof_remedy() const {
@@ -311,8 +320,8 @@ class ServerChecks {
         "2. CONFIG SET appendonly yes\n"
         "3. repeat INFO persistence until it shows aof_rewrite_in_progress:0 and "
         "aof_rewrite_scheduled:0\n"
-        "4. {}",
-        config_hint(), persist_setting("appendonly yes --appendfsync always"));
+        "4. {}{}",
+        config_hint(), persist_setting("appendonly yes --appendfsync always"), replica_hint());
   }
 
   /// Advises noeviction only for a server that stores nothing but locks. On a cache, it would make
@@ -325,7 +334,7 @@ class ServerChecks {
     if (*facts_.has_other_keys) return "it is used as a cache, so use another server for locks";
     return "it stores only locks, so run in redis-cli: CONFIG SET maxmemory-policy noeviction, "
            "and " +
-           persist_setting("maxmemory-policy noeviction") + config_hint();
+           persist_setting("maxmemory-policy noeviction") + config_hint() + replica_hint();
   }
 
   void check_eviction() {

@@ -6,6 +6,7 @@
 #include <clocale>
 #include <cstdlib>
 #include <cwchar>
+#include <utility>
 
 #include "base/printable.h"
 #include "base/text.h"
@@ -59,6 +60,7 @@ std::string wrap(std::string_view first, std::string_view text) {
     const bool is_step = paragraph.find(". ") == 1 && is_digit(paragraph.front());
     const std::size_t indent = margin + (is_step ? 3 : 0);
     std::size_t column = margin;
+    if (paragraph.starts_with(' ')) lines += std::exchange(paragraph, {});
     while (!paragraph.empty()) {
       const std::string_view word = take_field(paragraph, " ");
       const bool begins = column == margin;

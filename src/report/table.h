@@ -17,7 +17,7 @@ std::string format_table(const std::vector<std::vector<std::string>>& rows, std:
 
 /// Wraps `text` at 80 columns without splitting words. `first` prefixes the first line, and the
 /// others are indented to match. Line breaks are kept, and a step such as "1. " has a hanging
-/// indent.
+/// indent. A line that begins with a space is a command to copy, and is never wrapped.
 std::string wrap(std::string_view first, std::string_view text);
 
 enum class Severity { good, warning, bad };

@@ -264,6 +264,25 @@ TEST_CASE("--check lists missing permissions and fails only for required ones") 
   CHECK(contains(insufficient.out, "ACL SETUSER cron +set\n"));
 }
 
+TEST_CASE("the ACL commands that --check prints can be copied as lines, and let a job run") {
+  RedisServer server;
+  server.command({"ACL", "SETUSER", "nightly-reports", "on", ">pw"});
+  const std::string url = server.url("nightly-reports:pw");
+  // The keys can be tested only when the commands are allowed.
+  for (const char* const last_rule : {"+del", "~{lock:*"}) {
+    const std::string output = check(url).out;
+    const std::size_t begin = output.find("ACL SETUSER");
+    REQUIRE_MESSAGE(begin != std::string::npos, output);
+    const std::string line = output.substr(begin, output.find('\n', begin) - begin);
+    CHECK_MESSAGE(contains(line, last_rule), line);
+    const Launch paste({"sh", "-c", R"(echo "$0" | redis-cli -u "$1")", line, server.url()});
+    CHECK(paste.run().out == "OK\n");
+  }
+  const ProcessResult result = redlock({"-q", "-r", url, "--once-for", "1", "job", "true"}).run();
+  CHECK_EXIT(result, exit_with(0));
+  CHECK(result.err == "");
+}
+
 TEST_CASE("--check fails for unreachable and duplicate servers") {
   Quorum quorum(3);
   quorum[2].stop();

@@ -54,6 +54,8 @@ TEST_CASE("a correctly configured server has no warnings and a one-line summary"
 }
 
 TEST_CASE("each fault produces exactly one finding") {
+  const std::string missing =
+      "rights: missing permissions; run this in redis-cli on every node:\n  ACL SETUSER default ";
   struct Row {
     std::string name;
     void (*inject_fault)(ServerFacts&);
@@ -65,12 +67,12 @@ TEST_CASE("each fault produces exactly one finding") {
            Row{"full", [](ServerFacts& f) { f.failures["set"] = "OOM command not allowed"; },
                "locks: cannot be acquired now: OOM"},
            Row{"rights", [](ServerFacts& f) { f.failures["del"] = "NOPERM this user"; },
-               "rights: missing permissions: ACL SETUSER default +del"},
+               missing + "+del\n"},
            Row{"keys",
                [](ServerFacts& f) {
                  f.failures["get"] = f.failures["set"] = "NOPERM No permissions to access a key";
                },
-               "rights: missing permissions: ACL SETUSER default ~lock:* ~{lock:*"},
+               missing + "~lock:* ~{lock:*\n"},
            Row{"channels",
                [](ServerFacts& f) {
                  f.failures["subscribe"] = "NOPERM No permissions to access a channel";
@@ -143,6 +145,19 @@ TEST_CASE("CONFIG REWRITE is advised only if the server has a configuration file
       CHECK((text.find("CONFIG REWRITE") == std::string::npos) == file.empty());
       CHECK((text.find("command line") != std::string::npos) == file.empty());
     }
+  }
+}
+
+TEST_CASE("the advice to change a setting includes the replicas, if there are any") {
+  for (const std::string replicas : {"0", "2"}) {
+    ServerFacts facts = good_server();
+    facts.has_other_keys = false;
+    facts.info = info(
+        "aof_enabled:0\nmaxmemory:9\nmaxmemory_policy:volatile-lru\nconnected_slaves:" + replicas);
+    const std::vector<std::string> found = faults(facts);
+    REQUIRE(found.size() == 2);
+    for (const std::string& text : found)
+      CHECK(text.ends_with("each replica") == (replicas == "2"));
   }
 }
 
