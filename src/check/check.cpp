@@ -355,7 +355,10 @@ void check_scripts(const config::Config& config, const MasterCheck& node,
 }
 
 std::vector<Finding> evaluate_sentinel(const config::Config& config, const SentinelCheck& node) {
-  if (node.failure) return {{Severity::warning, "reachable", node.failure->reason}};
+  if (node.failure) {
+    const redis::Url& url = config.servers.urls[node.server_index];
+    return {{Severity::warning, "reachable", redis::sentinel_failure_text(*node.failure, url)}};
+  }
   const Reply& address = node.address;
   if (address.elements.size() != 2) {
     return {{Severity::warning, "master",
@@ -408,8 +411,10 @@ void check_sentinel_majority(const config::Config& config,
     findings.push_back(
         {Severity::bad, "servers",
          fmt::format("{}: {} of {} Sentinels report a master, but a new lock requires "
-                     "a majority; repair the others, or remove them from the URL",
-                     url.display(), count, url.endpoints.size())});
+                     "a majority; {}",
+                     url.display(), count, url.endpoints.size(),
+                     count == 0 ? "see the finding for each"
+                                : "repair the others, or remove them from the URL")});
   }
 }
 

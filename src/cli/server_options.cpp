@@ -176,7 +176,8 @@ void resolve_servers(Settings& settings, config::GetEnv get_env) {
     fail("--cert and --key must be used together");
   }
   if (!settings.tls_source.empty() && std::ranges::none_of(servers.urls, &redis::Url::tls)) {
-    fail(settings.tls_source + " requires a TLS server; use a rediss:// URL");
+    fail(settings.tls_source +
+         " requires a TLS server; use a URL that begins with rediss instead of redis");
   }
 }
 

@@ -146,16 +146,20 @@ Result<std::unique_ptr<Cgroup>> Cgroup::create_in(const std::string& directory) 
   }
   remove_stale_cgroups(parent.get());
   std::unique_ptr<Cgroup> group(new Cgroup(std::move(parent)));
+  int create_error = 0;
   for (int number = 0; number < kMaxNameAttempts && !group->procs_; ++number) {
     const std::string name = fmt::format("{}{}.{}", kCgroupPrefix, ::getpid(), number);
     if (group->create(name)) continue;
+    create_error = errno;
     // Try the next name if this one is used in another PID namespace, or is being removed as stale.
     if (errno == EEXIST || errno == ENOENT || errno == EWOULDBLOCK) continue;
     return cgroup_error("create a child of", directory, errno,
                         "delegate it to this user (systemd: Delegate=yes) or omit --cgroup");
   }
   if (!group->procs_) {
-    return cgroup_error("create a child of", directory, EEXIST, "remove its unused children");
+    return cgroup_error(
+        "create a child of", directory, create_error,
+        "remove its unused children, or raise cgroup.max.descendants or cgroup.max.depth");
   }
   group->path_ = directory + "/" + group->name_;
   if (const int error = probe_join(group->procs_.get()); error != 0) {

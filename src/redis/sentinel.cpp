@@ -44,6 +44,17 @@ SessionOptions sentinel_session_options(const Url& url, const SentinelCredential
           .sentinel = true};
 }
 
+std::string sentinel_failure_text(const Failure& failure, const Url& url) {
+  // The usual advice would set the password of the URL, which is also sent to the master.
+  if (failure.reason.starts_with("NOAUTH") && !url.password_withheld)
+    return "NOAUTH (the Sentinel requires a password; use --sentinel-password-file)";
+  if (failure.cause == Failure::Cause::unauthenticated)
+    return failure.reason + " (see --sentinel-password-file)";
+  if (failure.cause == Failure::Cause::denied_by_acl)
+    return failure.reason + " (allow it in the Sentinel's ACL, or see --sentinel-user)";
+  return failure.reason;
+}
+
 Command master_address_request(const Url& url) {
   return {"SENTINEL", "get-master-addr-by-name", url.master};
 }
@@ -84,10 +95,7 @@ void Sentinels::start(Duration timeout, Need need) {
     const auto done = [this, &one] {
       one.finished = true;
       if (one.query->failure()) one.failure = *one.query->failure();
-      const Failure::Cause cause = one.failure.cause;
-      if (cause == Failure::Cause::unauthenticated || cause == Failure::Cause::denied_by_acl) {
-        one.failure.reason += " (see --sentinel-password-file)";
-      }
+      one.failure.reason = sentinel_failure_text(one.failure, url_);
       check_complete();
     };
     one.query = std::make_unique<Query>(io_, sentinel, sentinel_session_options(url_, credentials_),

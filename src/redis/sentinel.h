@@ -29,6 +29,8 @@ struct SentinelCredentials {
 };
 
 SessionOptions sentinel_session_options(const Url& url, const SentinelCredentials& credentials);
+/// The reason why a Sentinel of `url` has failed, with the advice that applies to Sentinels.
+std::string sentinel_failure_text(const Failure& failure, const Url& url);
 Command master_address_request(const Url& url);
 /// The request for the state and the settings of the master of `url`.
 Command master_state_request(const Url& url);

@@ -232,7 +232,8 @@ void Session::on_events(Connection::Events events) {
     session_events.end = events.error;
     // Suggest TLS, because a TLS port usually closes a plain-text connection without a message.
     if (events.error->kind == Failure::Kind::no_reply && !has_replied_ && !options_.tls)
-      session_events.end->reason += " before any reply (for a TLS port, use rediss://)";
+      session_events.end->reason +=
+          " before any reply (for a TLS port, change redis to rediss in the URL)";
   }
   if (state_ == State::ready || session_events.end) report(session_events);
 }
@@ -263,7 +264,9 @@ std::string Session::timeout_text(Duration waited) const {
   if (state_ == State::setup) return "connected, but no reply within " + span;
   if (connection_ && connection_->in_handshake()) {
     return fmt::format(
-        "no reply to the TLS handshake within {} (for a plain-text port, use redis://)", span);
+        "no reply to the TLS handshake within {} (if the port does not use TLS, change "
+        "rediss to redis in the URL)",
+        span);
   }
   return "no connection within " + span;
 }

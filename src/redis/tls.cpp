@@ -6,8 +6,10 @@
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
+#include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <cstdlib>
 #include <cstring>
 #include <ctime>
@@ -77,6 +79,7 @@ std::vector<std::string> hash_links(const std::vector<std::string>& directories)
 }
 
 /// Verifies the chain of `handshake` against `store`, on a copy, because a context is single-use.
+/// After a failure, the error depth of `handshake` is the position of the rejected certificate.
 int verify_chain(X509_STORE* store, X509_STORE_CTX* handshake) {
   const OpenSslPtr<X509_STORE_CTX> copy(::X509_STORE_CTX_new());
   if (!copy ||
@@ -87,6 +90,7 @@ int verify_chain(X509_STORE* store, X509_STORE_CTX* handshake) {
     return X509_V_ERR_OUT_OF_MEM;
   }
   if (::X509_verify_cert(copy.get()) == 1) return X509_V_OK;
+  ::X509_STORE_CTX_set_error_depth(handshake, ::X509_STORE_CTX_get_error_depth(copy.get()));
   const int error = ::X509_STORE_CTX_get_error(copy.get());
   return error == X509_V_OK ? X509_V_ERR_UNSPECIFIED : error;
 }
@@ -145,9 +149,11 @@ Result<TrustStore> TrustStore::open(const TlsOptions& options) {
   TrustStore trust;
   if (!options.ca_directory.empty()) {
     if (hash_links({options.ca_directory}).empty()) {
-      return Error{
-          fmt::format("--cacertdir: {} contains no certificate hash links; run: openssl rehash DIR",
-                      printable(options.ca_directory))};
+      const std::string problem =
+          ::access(options.ca_directory.c_str(), R_OK) == 0
+              ? "contains no certificate hash links; run: openssl rehash DIR"
+              : std::string("cannot be used: ").append(std::strerror(errno));
+      return Error{fmt::format("--cacertdir: {} {}", printable(options.ca_directory), problem)};
     }
     trust.directories_ = {absolute_path(options.ca_directory)};
     trust.requires_directory_ = true;
@@ -259,6 +265,7 @@ int TlsSession::on_server_certificate(X509_STORE_CTX* chain, void*) {
       ::X509_STORE_CTX_get_ex_data(chain, ::SSL_get_ex_data_X509_STORE_CTX_idx()));
   TlsSession& session = from(ssl);
   int result = session.trust_.verify(chain);
+  session.is_ca_rejected_ = result != X509_V_OK && ::X509_STORE_CTX_get_error_depth(chain) > 0;
   // Accept a certificate for any of the names. OpenSSL would require both a name and an address.
   const auto matches = [chain](const std::string& name) {
     return matches_name(::X509_STORE_CTX_get0_cert(chain), name);
@@ -314,8 +321,10 @@ std::optional<Failure> TlsSession::failure(bool has_replied) const {
     const bool is_date_error =
         result == X509_V_ERR_CERT_HAS_EXPIRED || result == X509_V_ERR_CERT_NOT_YET_VALID;
     return refused(fmt::format(
-        "the server certificate is not trusted: {}; {}", ::X509_verify_cert_error_string(result),
-        is_date_error ? "renew it or correct the clock" : "specify its CA with --cacert"));
+        "the server certificate is not trusted: {}{}; {}",
+        is_date_error && is_ca_rejected_ ? "its CA " : "", ::X509_verify_cert_error_string(result),
+        is_date_error ? "renew it or correct the clock"
+                      : "specify its CA with --cacert, in one file with any intermediate CAs"));
   }
   // A write may have failed before the alert that explains it was read.
   if (char next = 0; !has_replied && ::SSL_is_init_finished(ssl_) == 1) ::SSL_peek(ssl_, &next, 1);
@@ -335,7 +344,7 @@ std::optional<Failure> TlsSession::failure(bool has_replied) const {
                                openssl_error_text(error)));
   }
   if (reason == SSL_R_WRONG_VERSION_NUMBER || reason == SSL_R_PACKET_LENGTH_TOO_LONG) {
-    return transient("the server does not use TLS on this port; try redis:// instead of rediss://");
+    return transient("the server does not use TLS on this port; change rediss to redis in the URL");
   }
   if (reason == 0) return std::nullopt;
   return transient("TLS failed: " + openssl_error_text(error));
@@ -377,7 +386,9 @@ std::optional<Error> Tls::update_context() {
     error = load_pem("--key:", options_.key, [context](const char* name) {
       return ::SSL_CTX_use_PrivateKey_file(context, name, SSL_FILETYPE_PEM);
     });
-    if (error) return Error{error->message + "; the key must match --cert and have no passphrase"};
+    if (error && ::access(options_.key.c_str(), R_OK) == 0)
+      error->message += "; the key must match --cert and have no passphrase";
+    if (error) return error;
   }
   context_ = std::move(created);
   stamp_ = std::move(stamp);

@@ -68,6 +68,8 @@ class TlsSession {
   const std::vector<std::string> names_;
   /// The server requested a client certificate, and none is configured.
   bool lacks_certificate_ = false;
+  /// Verification has failed at the certificate of a CA, not at the server's own.
+  bool is_ca_rejected_ = false;
 };
 
 /// The configuration shared by all connections. Must outlive its sessions.

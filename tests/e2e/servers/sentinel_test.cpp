@@ -125,6 +125,11 @@ TEST_CASE("the master and the Sentinels can use different passwords or the same 
   const ProcessResult without = job(url, {}, {}).run();
   CHECK_EXIT(without, exit_with(77));
   CHECK(contains(without.err, "--sentinel-password-file"));
+  for (const std::string& advice : {job(group.url(), {}, {}).run().err,
+                                    redlock({"-r", group.url(), "--check", "--json"}).run().out}) {
+    CHECK_MESSAGE(contains(advice, "use --sentinel-password-file"), advice);
+    CHECK_MESSAGE(!contains(advice, "REDLOCK_RUN_PASSWORD"), advice);
+  }
   SentinelGroup shared({.replicas = 0, .password = "same", .sentinel_password = "same"});
   CHECK_EXIT(job(shared.url(":same"), {}, {}).run(), exit_with(0));
   const ProcessResult check = redlock({"-r", shared.url(":same"), "--check"}).run();
@@ -137,6 +142,10 @@ TEST_CASE("a wrong master name or server type exits 78 with a specific message")
   const ProcessResult name = job(url.substr(0, url.rfind('/')) + "/other", {}, {}).run();
   CHECK_EXIT(name, exit_with(78));
   CHECK(contains(name.err, "unknown master name 'other'"));
+  const ProcessResult check =
+      redlock({"-r", url.substr(0, url.rfind('/')) + "/other", "--check", "--json"}).run();
+  CHECK(contains(check.out, "0 of 3 Sentinels report a master"));
+  CHECK(!contains(check.out, "remove them"));
   const ProcessResult port =
       job("redis+sentinel://" + group.server(0).name() + "/locks", {}, {}).run();
   CHECK_EXIT(port, exit_with(78));

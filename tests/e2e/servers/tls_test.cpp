@@ -68,6 +68,24 @@ TEST_CASE("the certificate's chain and name are verified, and the error names th
              "is not valid for else.example");
 }
 
+TEST_CASE("the error distinguishes an expired CA from an expired server certificate") {
+  const Certificates certificates;
+  const auto sign_until_now = [&](const std::vector<std::string>& arguments) {
+    const Launch openssl = Launch({"openssl", "x509", "-days", "0"}).cwd(certificates.file(""));
+    CHECK_EXIT(Launch(openssl).args(arguments).run(), exit_with(0));
+  };
+  const auto reports = [](const TlsServer& tls, const std::string& ca, const std::string& text) {
+    return wait_until([&] { return contains(run(tls.url(), {"--cacert", ca}).err, text); });
+  };
+  sign_until_now({"-in", "ca.crt", "-key", "ca.key", "-out", "old-ca.crt"});
+  CHECK(reports(TlsServer(certificates), certificates.file("old-ca.crt"),
+                "not trusted: its CA certificate has expired"));
+  sign_until_now(
+      {"-req", "-in", "server.csr", "-CA", "ca.crt", "-CAkey", "ca.key", "-out", "server.crt"});
+  CHECK(reports(TlsServer(certificates), certificates.ca_certificate(),
+                "not trusted: certificate has expired"));
+}
+
 TEST_CASE("a client certificate is sent, and a missing one is reported") {
   const Certificates certificates;
   certificates.sign("client", "DNS:client");
@@ -147,8 +165,10 @@ TEST_CASE("unusable files are reported before connecting") {
       {{"--cacert", "/no/such"}, 78, "/no/such cannot be used: No such file"},
       {{"--cacert", certificates.file("client.key")}, 78, "client.key cannot be used"},
       {{"--cacert", "/dev/zero"}, 78, "/dev/zero cannot be used: not a regular file or pipe"},
+      {{"--cacertdir", "/no/such"}, 78, "/no/such cannot be used: No such file or directory\n"},
       {{"--cert", "/no/such", "--key", certificate}, 78, "--cert"},
-      {{"--cert", certificate, "--key", certificates.file("other.key")}, 78, "--key"},
+      {{"--cert", certificate, "--key", "/no/such"}, 78, "No such file or directory\n"},
+      {{"--cert", certificate, "--key", certificates.file("other.key")}, 78, "must match --cert"},
       {{"--cert", certificate}, 64, "--cert and --key must be used together"},
   };
   for (const Row& row : rows) {
@@ -159,7 +179,7 @@ TEST_CASE("unusable files are reported before connecting") {
   const ProcessResult plain =
       run("redis://127.0.0.1:1", {"--cacert", certificates.ca_certificate()});
   CHECK_EXIT(plain, exit_with(64));
-  CHECK(contains(plain.err, "use a rediss:// URL"));
+  CHECK(contains(plain.err, "begins with rediss"));
 }
 
 TEST_CASE("a scheme that does not match the port fails with a hint") {
@@ -169,7 +189,7 @@ TEST_CASE("a scheme that does not match the port fails with a hint") {
       run("rediss://" + tls.server.name(),
           {"--cacert", certificates.ca_certificate(), "--connect-timeout", "1s"});
   CHECK_EXIT(encrypted, exit_with(69));
-  CHECK(contains(encrypted.err, "plain-text port, use redis://"));
+  CHECK(contains(encrypted.err, "change rediss to redis"));
   const ProcessResult plain = run("redis" + tls.url().substr(6), {"--connect-timeout", "1s"});
   CHECK(plain.termination != exit_with(0));
   CHECK_MESSAGE(contains(plain.err, "TLS"), plain.err);

@@ -284,7 +284,7 @@ TEST_CASE("conflicting or invalid server options are rejected") {
                  "mutually exclusive"));
   CHECK(
       contains(option_error({"--cert", "c", "-r", "rediss://h"}).message, "must be used together"));
-  CHECK(contains(option_error({"--cacert", "c"}).message, "use a rediss:// URL"));
+  CHECK(contains(option_error({"--cacert", "c"}).message, "begins with rediss"));
   for (const char* number : {"-1", "x", "", "1.5", "99999999999999999999"}) {
     CAPTURE(std::string(number));
     CHECK(

@@ -365,8 +365,8 @@ TEST_CASE("the outcome is unknown if the connection closes without a reply") {
     const Outcome outcome = driver.outcome(driver.send(kind));
     CHECK(outcome.reply_code == ReplyCode::unknown);
     CHECK(outcome.reason ==
-          "the server closed the connection before any reply (for a TLS port, use "
-          "rediss://)");
+          "the server closed the connection before any reply (for a TLS port, change "
+          "redis to rediss in the URL)");
   }
 }
 
