@@ -9,6 +9,7 @@
 
 #include "e2e/manual/transcript_hosts.h"
 #include "e2e/virtual_time.h"
+#include "support/certificates.h"
 #include "support/document.h"
 #include "support/lock_run.h"
 #include "support/phrases.h"
@@ -25,24 +26,29 @@ struct CommonFailure {
   std::string entry;
 };
 
-/// Runs each script in turn. The page must have `entry`, and an entry for every line of output.
+/// The page must have `entry`, which occurs in `output`, and an entry for every line of `output`.
+void check_entry(const std::string& output, const std::string& entry) {
+  const std::vector<std::string> entries = explained_messages();
+  INFO(output);
+  CHECK(std::ranges::count(entries, entry) == 1);
+  CHECK(contains(output, entry));
+  for (const std::string& line : lines_of(output)) {
+    const auto explains = [&line](const std::string& text) { return contains(line, text); };
+    CHECK_MESSAGE(std::ranges::any_of(entries, explains), "no entry for: " << line);
+  }
+}
+
+/// Runs each script in turn, and looks its output up.
 void check_explained(const std::vector<CommonFailure>& failures) {
   const Sandbox sandbox(kGroupMember);
   // Packets for this address stay in the sandbox, and get no answer.
   const Launch route({"ip", "route", "add", "192.0.2.1", "dev", "lo"});
   CHECK_EXIT(Launch(route).under(sandbox.command_prefix()).run(), exit_with(0));
-  const std::vector<std::string> entries = explained_messages();
   const std::string functions = "admin() { REDISCLI_AUTH=" + sandbox.password() +
                                 " redis-cli \"$@\" > /dev/null; }\n" + "exec 2>&1\n";
   for (const auto& [script, entry] : failures) {
-    const std::string output = sandbox.shell(functions + script).run().out;
-    INFO(script << "\n" << output);
-    CHECK(std::ranges::count(entries, entry) == 1);
-    CHECK(contains(output, entry));
-    for (const std::string& line : lines_of(output)) {
-      const auto explains = [&line](const std::string& text) { return contains(line, text); };
-      CHECK_MESSAGE(std::ranges::any_of(entries, explains), "no entry for: " << line);
-    }
+    INFO(script);
+    check_entry(sandbox.shell(functions + script).run().out, entry);
   }
 }
 
@@ -57,7 +63,16 @@ TEST_CASE("the page explains the messages about an unusable server") {
       {run + "-r rediss://lock-server job true", "gave up after"},
       {run + "-r redis://lock-1 -r redis://lock-2 -r redis://lock-3 job true", "no quorum"},
       {run + "-r redis://lock-server job true", "access refused"},
-      {run + "-r redis://:old-password@lock-server job true", "access refused"},
+      {run + "-r redis://lock-server job true", "NOAUTH"},
+      {run + "-r redis://:old-password@lock-server job true", "WRONGPASS"},
+      {"admin ACL SETUSER new on '>pw'; " + run + "-r redis://new:pw@lock-server job true",
+       "NOPERM"},
+      {run + "-r redis://lock-server --password-file missing job true", "the password file"},
+      {run + "-r redis://lock-server --password-command false job true", "--password-command"},
+      {run + "-r redis://lock-1 --on-error run job true", "without a lock (--on-error run)"},
+      {run + "-r redis://lock-1 --history --overdue 15m", "the result is incomplete"},
+      {run + "--wait-replicas 1 --node-timeout 0.2 unreplicated true",
+       "replicas acknowledged the write"},
       {run + "--config /dev/null job true", "no server was named"},
       {"redlock-run -q --min-uptime 1d job true", "--min-uptime excludes it"},
       {"admin CONFIG SET maxmemory 1; redlock-run -q job true; admin CONFIG SET maxmemory 0",
@@ -67,7 +82,41 @@ TEST_CASE("the page explains the messages about an unusable server") {
        "NOREPLICAS"},
       {run + "-r redis://:a-long-password@lock-server/99 job true", "cannot be used for locking"},
       {"admin REPLICAOF lock-1 6379; " + run + "job true", "the server is a replica"},
+      {run + "--schedule @daily job true", "READONLY"},
   });
+}
+
+TEST_CASE("the page explains the messages about TLS, and its remedies work") {
+  const Certificates certificates;
+  certificates.sign("named", "DNS:lock.example");
+  certificates.sign("client", "DNS:client");
+  const std::uint16_t port = ReservedPort().number();
+  const RedisServer server({.arguments = certificates.server_arguments(port, "named", "yes")});
+  const std::string address = "127.0.0.1:" + std::to_string(port);
+  std::vector<std::string> options{"-q", "-r", "redis://" + address};
+  const auto run = [&options] { return redlock(options).args({"job", "true"}).run(); };
+
+  check_entry(redlock(options).args({"--connect-timeout", "1s", "job", "true"}).run().err,
+              "before any reply");
+  options.back() = "rediss://" + address;
+  check_entry(run().err, "certificate is not trusted");
+  options.insert(options.end(), {"--cacert", certificates.ca_certificate()});
+  check_entry(run().err, "certificate is not valid for");
+  options.insert(options.end(), {"--sni", "lock.example"});
+  check_entry(run().err, "client certificate");
+  options.insert(options.end(), {"--cert", certificates.file("client.crt"), "--key",
+                                 certificates.file("client.key")});
+  CHECK_EXIT(run(), exit_with(0));
+}
+
+TEST_CASE("the page explains the message about a server that runs a script, and its remedy works") {
+  RedisServer server({.arguments = {"--lua-time-limit", "10"}});
+  const std::string cli = "redis-cli -p " + std::to_string(server.port());
+  const Run script = Launch({"sh", "-c", "exec " + cli + " EVAL 'while true do end' 0"}).start();
+  REQUIRE(wait_until([&server] { return server.command({"PING"}).kind == Reply::Kind::error; }));
+  check_entry(redlock(server, {"-q", "--connect-timeout", "1s", "job", "true"}).run().err, "BUSY");
+  CHECK_EXIT(Launch({"sh", "-c", cli + " SCRIPT KILL"}).run(), exit_with(0));
+  CHECK_EXIT(redlock(server, {"job", "true"}).run(), exit_with(0));
 }
 
 TEST_CASE("the page explains the messages about a wrong command line or configuration") {
@@ -75,6 +124,7 @@ TEST_CASE("the page explains the messages about a wrong command line or configur
   check_explained({
       {"PATH=/no-such-directory; redlock-run job true", "redlock-run: not found"},
       {"redlock-run -q job no-such-program", "cannot run"},
+      {"redlock-run -q job no-such-program", "not found in PATH"},
       {"redlock-run -q sleep 1", "is NAME missing?"},
       {"touch a.conf; chmod 0 a.conf; redlock-run --config a.conf job true",
        "grant this user read permission"},
@@ -86,6 +136,9 @@ TEST_CASE("the page explains the messages about a wrong command line or configur
       {"CRON_TZ=Europe/Atlantis redlock-run --schedule @daily job true", "unknown time zone"},
       {"redlock-run -q --max-run 15M job true", "M means months"},
       {"redlock-run -k 1m job true", "is too short for renewal interval"},
+      {"redlock-run -q job redlock-run --once-for 1 job true", "in a nested run"},
+      {"redlock-run -q --cgroup /srv job true", "--cgroup:"},
+      {"redlock-run -q --result-file /missing/result job true", "cannot write"},
       {"redlock-run -s job true", "there is no shared lock"},
       {"redlock-run -n 9", "there is no descriptor form"},
   });
@@ -112,6 +165,8 @@ TEST_CASE("the page explains the messages about a job that was not started or wa
       {"exec redlock-run -q g -c 'kill -KILL $$'", "COMMAND was terminated by"},
       {"redlock-run -q --ttl 3s h -c 'redlock-run --yes --break h > /dev/null; sleep 600'",
        "lease lost"},
+      {"redlock-run -q --ttl 1h j -c 'redlock-run --yes --break j > /dev/null'",
+       "the lock was lost before COMMAND ended"},
       {"redlock-run --leftover kill i -c 'sleep 600 &'", "processes that it started still run"},
   });
 }
