@@ -140,7 +140,8 @@ TEST_CASE("an unusable cgroup exits 78 with a one-line remedy before any server 
   // The cgroup is writable, but migration from the current cgroup is not permitted.
   refused(user.job(server, in(delegated.path()), {"true"}), "cannot move a process into");
   REQUIRE(write_control_file(parent.file("cgroup.max.descendants"), "0"));
-  refused(probe_job(server, in(parent.path()), {}), "raise cgroup.max.descendants");
+  refused(probe_job(server, in(parent.path()), {}),
+          "temporarily unavailable; remove its unused children, or raise cgroup.max.descendants");
   CHECK(parent.run_cgroups().empty());
   CHECK(delegated.run_cgroups().empty());
   CHECK(server.script_calls() == 0);
