@@ -140,19 +140,18 @@ class ServerChecks {
 
   void check_role() {
     if (!facts_.in_cluster() && facts_.info.number("cluster_enabled") == 1) {
-      add(Severity::bad, "role",
-          "the server is a Redis Cluster node; use redis+cluster://HOST:PORT");
+      add(Severity::bad, "role", redis::kClusterRemedy);
     }
     const std::string role = facts_.role.empty() ? facts_.info.field("role") : facts_.role;
     if (role == "slave") {
       add(Severity::bad, "role",
-          "the server is a replica; use the address of its master, or redis+sentinel://");
+          "the server is a replica; use the address of its master, or a Sentinel URL");
     } else if (role == "active-replica") {
       add(Severity::bad, "role",
           "several masters accept writes, and each can grant the lock; disable active-replica, or "
           "use the same master on all hosts");
     } else if (role == "sentinel") {
-      add(Severity::bad, "role", "the server is a Sentinel; use redis+sentinel://HOST:PORT/MASTER");
+      add(Severity::bad, "role", redis::kSentinelStoresNoData);
     }
   }
 

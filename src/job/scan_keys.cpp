@@ -103,8 +103,8 @@ void KeyScan::check_only_master() {
   send({"CLUSTER", "SLOTS"}, [this](const redis::Reply& reply) {
     if (redis::parse_masters(reply, endpoint).size() == 1) return check_hash_slots(reply);
     error = redis::failed(
-        "only the locks on this Redis Cluster node are listed; use "
-        "redis+cluster://HOST:PORT to list all");
+        "only the locks on this Redis Cluster node are listed; to list all, use "
+        "redis+cluster://HOST:PORT (rediss+cluster with TLS)");
   });
 }
 

@@ -41,11 +41,9 @@ constexpr ErrorRow transient_row(std::string_view text, Match match = Match::sta
           .transient = true};
 }
 
-constexpr std::string_view kClusterRemedy =
-    "the server is a Redis Cluster node; use redis+cluster://HOST:PORT";
 constexpr std::string_view kCrossSlotRemedy =
-    "for a Redis Cluster use redis+cluster://HOST:PORT; behind a sharding proxy, put a hash tag "
-    "such as {job} into NAME";
+    "for a Redis Cluster use redis+cluster://HOST:PORT (rediss+cluster with TLS); behind a "
+    "sharding proxy, put a hash tag such as {job} into NAME";
 constexpr std::string_view kEvalRemedy =
     "locking requires EVAL; remove it from rename-command, or allow it in the ACL with +eval";
 constexpr std::string_view kScriptRemedy =
@@ -325,7 +323,8 @@ std::optional<Failure> check_select_reply(const Reply& reply) {
 std::optional<Failure> check_cluster_reply(const Reply& reply) {
   if (reply.text.find("cluster support disabled") == std::string::npos)
     return general_failure(reply);
-  return misconfigured("cluster mode is disabled on this server; use redis://HOST:PORT");
+  return misconfigured(
+      "cluster mode is disabled on this server; use redis://HOST:PORT (rediss with TLS)");
 }
 
 std::optional<Failure> check_wait_permission(const Reply& reply) {

@@ -14,9 +14,15 @@ namespace redlock::redis {
 inline constexpr std::string_view kReplicaRemedy =
     "unless a failover is in progress, use the address of its master";
 
-/// The error message for a server that replies `sentinel` to ROLE.
+/// The error message for a server that replies `sentinel` to ROLE. Advice about a scheme also names
+/// its TLS form, because the other one would send the password unencrypted.
 inline constexpr const char* kSentinelStoresNoData =
-    "the server is a Sentinel, which stores no data; use redis+sentinel://HOST:PORT/MASTER";
+    "the server is a Sentinel, which stores no data; use redis+sentinel://HOST:PORT/MASTER "
+    "(rediss+sentinel with TLS)";
+
+/// The advice for a node of a Redis Cluster that the URL names as a single server.
+inline constexpr const char* kClusterRemedy =
+    "the server is a Redis Cluster node; use redis+cluster://HOST:PORT (rediss+cluster with TLS)";
 
 /// Why a request has failed. After `no_reply` and `failed` it may still have been executed, because
 /// an error can come from a proxy rather than from the server.

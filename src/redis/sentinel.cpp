@@ -118,7 +118,8 @@ void Sentinels::parse_address(Vote& vote, const Reply& reply) const {
   } else if (reply.kind != Reply::Kind::error) {
     vote.failure = misconfigured("unexpected reply to SENTINEL; check the host and port");
   } else if (reply.text.starts_with("ERR unknown command")) {
-    vote.failure = misconfigured("not a Sentinel; for a Redis server, use redis://HOST:PORT");
+    vote.failure = misconfigured(
+        "not a Sentinel; for a Redis server, use redis://HOST:PORT (rediss with TLS)");
   } else {
     vote.failure = classify_unexpected(reply);
   }

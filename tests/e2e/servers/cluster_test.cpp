@@ -44,7 +44,7 @@ void check_names(Cluster& cluster) {
 void check_single_node(Cluster& cluster) {
   const ProcessResult result = run_at(cluster.non_owner(kJobKey).url(), {"job", "true"}).run();
   CHECK_EXIT(result, exit_with(78));
-  CHECK(contains(result.err, "redis+cluster://"));
+  CHECK(contains(result.err, "redis+cluster://HOST:PORT (rediss+cluster with TLS)"));
   const ProcessResult check = run_at(cluster.node(0).url(), {"--check"}).run();
   CHECK_EXIT(check, exit_with(78));
   CHECK(contains(check.out, "redis+cluster://"));
@@ -184,7 +184,7 @@ TEST_CASE("a cluster URL for a server without cluster mode is rejected") {
   RedisServer server;
   const ProcessResult result = run_at("redis+cluster://" + server.name(), {"job", "true"}).run();
   CHECK_EXIT(result, exit_with(78));
-  CHECK(contains(result.err, "use redis://HOST:PORT"));
+  CHECK(contains(result.err, "use redis://HOST:PORT (rediss with TLS)"));
   CHECK(server.keys().empty());
 }
 

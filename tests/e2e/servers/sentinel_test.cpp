@@ -136,6 +136,20 @@ TEST_CASE("the master and the Sentinels can use different passwords or the same 
   CHECK(contains(check.out, ": Sentinel\n  OK    master"));
 }
 
+TEST_CASE("a missing permission on the Sentinels is reported with a remedy that works") {
+  SentinelGroup group({.replicas = 0});
+  const auto set_rule = [&group](const std::string& rule) {
+    for (std::size_t index = 0; index < 3; ++index)
+      REQUIRE(group.sentinel(index).command({"ACL", "SETUSER", "default", rule}).text == "OK");
+  };
+  set_rule("-sentinel");
+  const ProcessResult refused = job(group.url(), {}, {}).run();
+  CHECK_EXIT(refused, exit_with(77));
+  CHECK_MESSAGE(contains(refused.err, "allow it in the Sentinel's ACL"), refused.err);
+  set_rule("+sentinel");
+  CHECK_EXIT(job(group.url(), {}, {}).run(), exit_with(0));
+}
+
 TEST_CASE("a wrong master name or server type exits 78 with a specific message") {
   SentinelGroup group({.replicas = 0});
   const std::string url = group.url();
@@ -149,10 +163,10 @@ TEST_CASE("a wrong master name or server type exits 78 with a specific message")
   const ProcessResult port =
       job("redis+sentinel://" + group.server(0).name() + "/locks", {}, {}).run();
   CHECK_EXIT(port, exit_with(78));
-  CHECK(contains(port.err, "use redis://HOST:PORT"));
+  CHECK(contains(port.err, "use redis://HOST:PORT (rediss with TLS)"));
   const ProcessResult sentinel = job(group.sentinel(0).url(), {}, {}).run();
   CHECK_EXIT(sentinel, exit_with(78));
-  CHECK(contains(sentinel.err, "redis+sentinel://"));
+  CHECK(contains(sentinel.err, "redis+sentinel://HOST:PORT/MASTER (rediss+sentinel with TLS)"));
 }
 
 TEST_CASE("--wait-replicas releases the lock unless enough replicas acknowledge it") {
