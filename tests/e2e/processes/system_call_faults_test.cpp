@@ -34,11 +34,21 @@ struct TracedStartup {
     return launch({"-e", "inject=prctl:retval=0:signal=SIGSTOP:when=1"});
   }
   pid_t stop_before_exec(const Run& run) const {
-    constexpr std::size_t kOthers = 2;
     for (std::size_t i = 0; i < kOthers; ++i) ::kill(stopped(i), SIGCONT);
     const pid_t command = stopped(kOthers);
     REQUIRE(proc_link(command, "exe") == proc_link(run.pid(), "exe"));
     return command;
+  }
+  /// Waits for the end of `run`, and resumes the processes that are stopped after COMMAND. Under a
+  /// seccomp filter, as in a container, redlock-run tries some system calls in a child process.
+  ProcessResult finish(Run& run) const {
+    std::size_t next = kOthers + 1;
+    REQUIRE(wait_until([&] {
+      for (const std::vector<pid_t> all = all_stopped(); next < all.size(); ++next)
+        ::kill(all[next], SIGCONT);
+      return run.ended();
+    }));
+    return run.wait();
   }
   void check_not_started() {
     CHECK(!exists(ran));
@@ -46,20 +56,24 @@ struct TracedStartup {
   }
 
  private:
-  /// The process that was stopped after `before` others. Reads the strace log, because /proc does
-  /// not distinguish SIGSTOP from other ptrace stops.
-  pid_t stopped(std::size_t before) const {
+  /// The processes that have been stopped, in order. Reads the strace log, because /proc does not
+  /// distinguish SIGSTOP from other ptrace stops.
+  std::vector<pid_t> all_stopped() const {
     std::vector<pid_t> all;
-    REQUIRE(wait_until([&] {
-      all.clear();
-      std::istringstream lines(read_file(log));
-      for (std::string line; std::getline(lines, line);) {
-        if (contains(line, "--- stopped by SIGSTOP")) all.push_back(std::atoi(line.c_str()));
-      }
-      return all.size() > before;
-    }));
-    return all[before];
+    std::istringstream lines(read_file(log));
+    for (std::string line; std::getline(lines, line);) {
+      if (contains(line, "--- stopped by SIGSTOP")) all.push_back(std::atoi(line.c_str()));
+    }
+    return all;
   }
+  /// Waits for the process that is stopped after `before` others.
+  pid_t stopped(std::size_t before) const {
+    REQUIRE(wait_until([&] { return all_stopped().size() > before; }));
+    return all_stopped()[before];
+  }
+
+  /// The runner and the guard, which are stopped before COMMAND.
+  static constexpr std::size_t kOthers = 2;
 };
 
 /// A system call of the runner, as strace counts them.
@@ -226,7 +240,7 @@ TEST_CASE("TERM between the guard's fork and COMMAND's exec prevents the start")
       [&run] { return !contains(proc_file(run.pid(), "status"), "ShdPnd:\t0000000000004000"); }));
   sleep_for(milliseconds(50));
   ::kill(command, SIGCONT);
-  CHECK_EXIT(run.wait(), killed_by(SIGTERM));
+  CHECK_EXIT(start.finish(run), killed_by(SIGTERM));
   start.check_not_started();
 }
 
@@ -241,7 +255,7 @@ TEST_CASE("COMMAND does not start if the guard dies before PR_SET_PDEATHSIG") {
     return !stat || stat->parent == run.pid();
   }));
   ::kill(command, SIGCONT);
-  CHECK_EXIT(run.wait(), exit_with(122));
+  CHECK_EXIT(start.finish(run), exit_with(122));
   CHECK(!is_running(command));
   start.check_not_started();
 }
