@@ -153,20 +153,29 @@ TEST_CASE("a job resumed before its lease expires continues, and renewals resume
   CHECK(only_records_left(server));
 }
 
+/// Suspends a job of three processes, and checks that they have all ended before another run gets
+/// the lock. COMMAND first performs the probe `actions`.
+void suspend_beyond_lease(ShellSession& user, RedisServer& server, const std::string& actions) {
+  const std::string log = user.file("log");
+  user.enter("$L $P " + actions +
+             " enter $D/log a spawn session $D/log a spawn child $D/log a beat-forever $D/log a");
+  user.wait_for([&] { return pids_of(read_log(log), "a").size() == 3; });
+  user.type(kCtrlZ);
+  user.expect_prompt(148);
+  Run next = probe_job(server, {"-w", "30s"}, {"enter", log, "b", "leave", log, "b"}).start();
+  CHECK_EXIT(next.wait(), exit_with(0));
+  CHECK(overlap(read_log(log)) == "");
+  for (const pid_t pid : pids_of(read_log(log), "a")) CHECK(!is_running(pid));
+}
+
+// The runner continues when the guard sees COMMAND continue. The next two tests cover both cases.
+// If the stop signal continues COMMAND and ends it at once, either can occur.
+
 TEST_CASE("a job suspended beyond its lease is killed before another starts, and fg reports it") {
   for (const auto& shell : {ShellSession::bash(), ShellSession::dash()}) {
     RedisServer server;
-    ShellSession user(lock_prefix(server, {"--ttl", "1s"}), shell);
-    const std::string log = user.file("log");
-    user.enter(
-        "$L $P enter $D/log a spawn session $D/log a spawn child $D/log a beat-forever $D/log a");
-    user.wait_for([&] { return pids_of(read_log(log), "a").size() == 3; });
-    user.type(kCtrlZ);
-    user.expect_prompt(148);
-    Run next = probe_job(server, {"-w", "30s"}, {"enter", log, "b", "leave", log, "b"}).start();
-    CHECK_EXIT(next.wait(), exit_with(0));
-    CHECK(overlap(read_log(log)) == "");
-    for (const pid_t pid : pids_of(read_log(log), "a")) CHECK(!is_running(pid));
+    ShellSession user(lock_prefix(server, {"--ttl", "1s", "--signal", "KILL"}), shell);
+    suspend_beyond_lease(user, server, "");
     user.run_line("jobs");
     CHECK(user.output_contains("Stopped"));
     user.enter("fg");
@@ -174,6 +183,18 @@ TEST_CASE("a job suspended beyond its lease is killed before another starts, and
     user.expect_prompt(122);
     user.append_to_transcript(user.terminal().modes());
     user.run_line("jobs");
+    user.run_line("$L true");
+  }
+}
+
+TEST_CASE("a suspended job that the stop signal continues is reported as lost without fg") {
+  for (const auto& shell : {ShellSession::bash(), ShellSession::dash()}) {
+    RedisServer server;
+    ShellSession user(lock_prefix(server, {"--ttl", "2s"}), shell);
+    suspend_beyond_lease(user, server, "ignore 15");
+    user.expect_output("redlock-run: job: " + phrase::kLeaseLost);
+    user.wait_until_exited(user.processes());
+    user.run_line("wait %1", 122);
     user.run_line("$L true");
   }
 }
