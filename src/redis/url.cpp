@@ -192,8 +192,9 @@ constexpr std::pair<std::string_view, std::string_view> kParameterReplacements[]
     {"sni,ssl[peer_name]", "--sni HOST"},
     {"auth,pass", "--password-file FILE or REDLOCK_RUN_PASSWORD"},
     {"prefix,keyprefix,key_prefix,namespace", "--prefix STR"},
-    {"master_name,sentinelmasterid,redis_sentinel", "redis+sentinel://HOST:PORT/MASTER"},
-    {"addr,redis_cluster", "redis+cluster://HOST:PORT,HOST:PORT"},
+    {"master_name,sentinelmasterid,redis_sentinel",
+     "redis+sentinel://HOST:PORT/MASTER (rediss+sentinel with TLS)"},
+    {"addr,redis_cluster", "redis+cluster://HOST:PORT,HOST:PORT (rediss+cluster with TLS)"},
 };
 
 constexpr std::string_view kTlsParameters =
@@ -284,7 +285,8 @@ ParseError parse_tcp(std::string_view rest, Url& url) {
   const std::string_view hosts = authority.substr(at + 1);  // npos + 1 is 0
   if (url.kind == Url::Kind::server && hosts.find(',') != std::string_view::npos) {
     return "this scheme takes one host: repeat -r for each server, or use redis+sentinel:// or "
-           "redis+cluster:// for the hosts of one deployment";
+           "redis+cluster:// (rediss+sentinel or rediss+cluster with TLS) for the hosts of one "
+           "deployment";
   }
   if (ParseError error = parse_hosts(hosts, url)) return error;
   if (tail.find('#') != std::string_view::npos) return "'#' is not allowed after the host";

@@ -299,5 +299,13 @@ TEST_CASE("the address of a URL has no credentials, database or query, and sorte
   CHECK(address("unix:///run/s?password=secret") == "unix:///run/s");
 }
 
+TEST_CASE("advice to use another scheme names its TLS form") {
+  CHECK(contains(parse_error("rediss://h?master_name=locks"), "rediss+sentinel"));
+  CHECK(contains(parse_error("rediss://h?addr=h2:6379"), "rediss+cluster"));
+  CHECK(contains(parse_error("rediss://h1,h2"), "rediss+sentinel or rediss+cluster"));
+  CHECK(good("rediss+sentinel://h1,h2/locks").tls);
+  CHECK(good("rediss+cluster://h1,h2").tls);
+}
+
 }  // namespace
 }  // namespace redlock::redis
