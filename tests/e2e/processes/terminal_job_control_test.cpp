@@ -168,8 +168,21 @@ void suspend_beyond_lease(ShellSession& user, RedisServer& server, const std::st
   for (const pid_t pid : pids_of(read_log(log), "a")) CHECK(!is_running(pid));
 }
 
-// The runner continues when the guard sees COMMAND continue. The next two tests cover both cases.
-// If the stop signal continues COMMAND and ends it at once, either can occur.
+// The guard continues the runner if it sees COMMAND continue. A COMMAND that exits on the stop
+// signal may be gone by then, so the runner is either continued or left stopped. The two tests
+// after this one force each case.
+TEST_CASE("a suspended job that exits on the stop signal is reported as lost") {
+  for (const auto& shell : {ShellSession::bash(), ShellSession::dash()}) {
+    RedisServer server;
+    ShellSession user(lock_prefix(server, {"--ttl", "1s"}), shell);
+    suspend_beyond_lease(user, server, "");
+    const std::vector<pid_t> job = user.processes();
+    for (const pid_t pid : job) ::kill(pid, SIGCONT);
+    user.expect_output("redlock-run: job: " + phrase::kLeaseLost);
+    user.wait_until_exited(job);
+    user.run_line("wait %1", 122);
+  }
+}
 
 TEST_CASE("a job suspended beyond its lease is killed before another starts, and fg reports it") {
   for (const auto& shell : {ShellSession::bash(), ShellSession::dash()}) {
