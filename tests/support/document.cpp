@@ -136,7 +136,7 @@ std::set<std::string> recipe_titles() {
 
 std::vector<std::pair<std::string, std::string>> replacements() {
   std::vector<std::pair<std::string, std::string>> pairs;
-  for (const std::string& line : lines_of(recipe("Replacing other lock wrappers", "\ncronlock "))) {
+  for (const std::string& line : lines_of(recipe("Replacing other lock wrappers", "cronlock "))) {
     if (line.starts_with("    ")) {
       REQUIRE(!pairs.empty());
       pairs.back().second = line.substr(4);

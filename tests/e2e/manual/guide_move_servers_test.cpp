@@ -35,7 +35,7 @@ class ServerMove {
   Launch on(const std::string& host, const std::string& script) {
     time_.host = host;
     const std::string text = "export REDLOCK_RUN_CONFIG=/etc/redlock-run.conf\n" + script;
-    return time_.launch({"-ec", replaced(text, "/etc/redlock-run.", "/etc/" + host + ".")}, "sh")
+    return time_.launch({"-ec", replace_all(text, "/etc/redlock-run.", "/etc/" + host + ".")}, "sh")
         .under(sandbox_.command_prefix());
   }
 
@@ -51,7 +51,7 @@ class ServerMove {
   std::string follow(const std::string& host, const std::string& text,
                      const std::string& title = "Move to other servers") {
     std::string block = guide(title, text);
-    if (servers_.size() == 1) block = replaced(block, "lock-1 lock-2 lock-3", "lock-1");
+    if (servers_.size() == 1) block = replace_all(block, "lock-1 lock-2 lock-3", "lock-1");
     return run(host, block);
   }
 
@@ -136,13 +136,6 @@ class ServerMove {
  private:
   /// Polled, so that hosts keep starting a time that was done before the move.
   inline static const std::string kNightly = "--schedule '30 2 * * *' --max-delay inf";
-
-  static std::string replaced(std::string text, const std::string& from, const std::string& to) {
-    for (std::size_t at = 0; (at = text.find(from, at)) != std::string::npos; at += to.size()) {
-      text.replace(at, from.size(), to);
-    }
-    return text;
-  }
 
   std::vector<std::unique_ptr<RedisServer>> start_servers(std::size_t number) {
     sandbox_.write("/srv/go", "");

@@ -48,7 +48,7 @@ class CiRunner {
     }
     sandbox.write("/srv/step.sh", literal_block(workflow, "run: |"));
     // The runner executes the words of `shell` itself, so that signals reach the first of them.
-    const std::string shell = replaced(value_in(workflow, "- shell: "), "{0}", "step.sh");
+    const std::string shell = replace_all(value_in(workflow, "- shell: "), "{0}", "step.sh");
     return with_variables(sandbox.shell("exec " + shell), workflow,
                           {{"${{ secrets.LOCK_PASSWORD }}", secret},
                            {"${{ github.server_url }}", "https://ci.example"},
@@ -102,17 +102,11 @@ class CiRunner {
     return text;
   }
 
-  static std::string replaced(std::string text, const std::string& old_text,
-                              const std::string& new_text) {
-    const std::size_t at = text.find(old_text);
-    return at == std::string::npos ? text : text.replace(at, old_text.size(), new_text);
-  }
-
   /// Adds the variables in `yaml`, and expands the runner's `references` in their values.
   static Launch with_variables(Launch launch, const std::string& yaml,
                                const std::map<std::string, std::string>& references) {
     for (auto [name, value] : variables_in(yaml)) {
-      for (const auto& [reference, text] : references) value = replaced(value, reference, text);
+      for (const auto& [reference, text] : references) value = replace_all(value, reference, text);
       launch.env(name, value);
     }
     return launch.env("CI", "true");
@@ -155,17 +149,14 @@ TEST_CASE("CI: a deployment can call the recipes for scripts and migrations") {
     CAPTURE(github);
     const CiRunner runner(kGroupMember);
     const Sandbox& sandbox = runner.sandbox;
-    for (const char* stub : {"/usr/local/bin/import-orders", "/srv/migrate", "/srv/serve"})
+    for (const char* stub : {"/srv/import.real", "/srv/migrate", "/srv/serve"})
       sandbox.install_stub(stub);
-    sandbox.write("/srv/first", recipe("Locking a whole script", "HAS_LOCK"), 0755);
-    sandbox.write("/srv/second", recipe("A script that restarts itself under the lock", "exec "),
-                  0755);
+    sandbox.write("/srv/import", recipe("Locking a whole script", "redlock-run "), 0755);
     sandbox.write("/srv/start", recipe("Database migration", "exec ./serve"), 0755);
-    runner.set_deployment(
-        "PATH=$PATH:/usr/local/bin\n./first 1 && ./second 2 && VERSION=1 ./start\n");
+    runner.set_deployment("./import 1 && VERSION=1 ./start\n");
     CHECK_EXIT(runner.deployment(github).run(), exit_with(0));
     CHECK(sandbox.ran() ==
-          "import: import-orders [1]\nimport: import-orders [2]\nmigrate: migrate\n"
+          "import: import.real [1]\nmigrate: migrate\n"
           "deploy-production: serve\ndeploy-production: verify.sh\n");
   }
 }

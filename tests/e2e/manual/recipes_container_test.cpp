@@ -167,8 +167,8 @@ TEST_CASE(
   SKIP_UNLESS(is_privileged());
   Sandbox sandbox(kGroupMember);
   sandbox.remove("/etc/redlock-run.conf");
-  sandbox.install_stub("/usr/local/bin/import-orders");
-  sandbox.write("/srv/report", recipe("Locking a whole script", "HAS_LOCK"), 0755);
+  sandbox.install_stub("/srv/report.real");
+  sandbox.write("/srv/report", recipe("Locking a whole script", "redlock-run "), 0755);
   const auto with_options = [&sandbox](const std::string& options) {
     std::string manifest = cron_job_manifest();
     const std::string original = R"("-k", "10s")";
@@ -180,7 +180,7 @@ TEST_CASE(
   CHECK_EXIT(with_options(R"("-k", "16s")"), exit_with(78));
   CHECK_EXIT(with_options(R"("-k", "15s")"), exit_with(0));
   CHECK_EXIT(with_options(longer), exit_with(0));
-  CHECK(sandbox.ran() == "import: import-orders\n");
+  CHECK(sandbox.ran() == "import: report.real\n");
 }
 
 TEST_CASE("Kubernetes: the second cluster runs the CronJob only if the first one fails") {

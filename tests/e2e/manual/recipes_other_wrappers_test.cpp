@@ -2,6 +2,7 @@
 #include <doctest/doctest.h>
 
 #include <memory>
+#include <regex>
 #include <string>
 
 #include "support/document.h"
@@ -47,12 +48,16 @@ TEST_CASE("flock equivalents match its status and output for a free, held and re
   Sandbox sandbox(kGroupMember);
   sandbox.write("/usr/local/bin/report", "#!/bin/sh\necho \"in $PWD\"\nexit 3\n", 0755);
   int compared = 0;
-  for (const auto& [original, equivalent] : replacements()) {
-    CAPTURE(original);
-    if (!original.starts_with("flock ")) continue;
+  const std::regex row(R"(\| `(flock.*)` \| `(.*)` \|)");
+  for (const std::string& line : lines_of(source_text(kRecipesPage))) {
+    std::smatch cells;
+    if (!std::regex_match(line, cells, row)) continue;
+    CAPTURE(line);
     ++compared;
+
+    const std::string original = cells.str(1) + " /run/lock/report -c 'cd / && report'";
     const Launch before = sandbox.shell(original);
-    const Launch now = sandbox.shell(equivalent);
+    const Launch now = sandbox.shell("redlock-run " + cells.str(2) + " report -c 'cd / && report'");
     const ProcessResult free = before.run();
     CHECK(free.termination == exit_with(3));
     check_same_status_and_output(free, now.run());
@@ -72,7 +77,7 @@ TEST_CASE("flock equivalents match its status and output for a free, held and re
     new_holder.release();
     check_same_status_and_output(old_run.wait(), new_run.wait());
   }
-  CHECK(compared == 4);
+  CHECK(compared == 5);
 }
 
 TEST_CASE("cronlock and consul equivalents run, and keep the lock for the documented time") {
@@ -81,7 +86,6 @@ TEST_CASE("cronlock and consul equivalents run, and keep the lock for the docume
   sandbox.install_stub("/usr/local/bin/report");
   std::string expected;
   for (const auto& [original, equivalent] : replacements()) {
-    if (original.starts_with("flock ")) continue;
     CAPTURE(equivalent);
     const Launch line = sandbox.shell(equivalent);
     CHECK_EXIT(line.run(), exit_with(0));

@@ -1,8 +1,7 @@
 // Converts scripts that use flock(1) as the recipes say, and compares their behavior before and
-// after, under dash, bash and BusyBox.
+// after, under dash, bash and BusyBox, and with the environment of cron.
 #include <doctest/doctest.h>
 
-#include <cstddef>
 #include <string>
 #include <vector>
 
@@ -14,17 +13,12 @@
 namespace redlock::test {
 namespace {
 
-const std::string kRestartRecipe = "A script that restarts itself under the lock";
 const std::string kBusyBoxShell = "/usr/local/busybox/sh";
 const std::string kFlockLines = "exec 9> /run/lock/import\nflock -n 9 || exit 1\n";
+const std::string kLogLock = "echo \"${REDLOCK_NAME-no lock}\" > /srv/lock\n";
 
-/// The text of `block` from `first` up to, but not including, `end`.
-std::string lines_between(const std::string& block, const std::string& first,
-                          const std::string& end) {
-  const std::size_t begin = block.find(first);
-  const std::size_t stop = block.find(end, begin);
-  REQUIRE_MESSAGE(stop != std::string::npos, "no '" << first << "' to '" << end << "': " << block);
-  return block.substr(begin, stop - begin);
+std::string script_wrapper() {
+  return recipe("Locking a whole script", "redlock-run ");
 }
 
 /// A script that locks a descriptor between `preamble` and `work`.
@@ -34,23 +28,9 @@ struct FlockScript {
   std::string preamble;
   std::string work;
 
-  std::string original() const { return "#!" + shell + "\n" + preamble + kFlockLines + body(); }
-
-  /// Converted as in "Locking a whole script".
-  std::string with_first_line() const {
-    const std::string block = recipe("Locking a whole script", "#!/usr/bin/env -S");
-    return lines_between(block, "#!", "/bin/bash -e") + shell + lines_between(block, "\n", "cd ") +
-           preamble + body();
+  std::string text() const {
+    return "#!" + shell + "\n" + preamble + kFlockLines + kLogLock + work;
   }
-
-  /// Converted as in kRestartRecipe, but with `above` before the inserted lines.
-  std::string with_restart(const std::string& above = "") const {
-    const std::string block = recipe(kRestartRecipe, "UNDER_LOCK");
-    return "#!" + shell + "\n" + above + lines_between(block, "if ", "cd ") + preamble + body();
-  }
-
- private:
-  std::string body() const { return "echo \"${REDLOCK_NAME-no lock}\" > /srv/lock\n" + work; }
 };
 
 /// Scripts in the shapes that public ones have. Each prints what a conversion could change.
@@ -58,7 +38,7 @@ std::vector<FlockScript> scripts_for(const std::string& shell) {
   const std::string arguments = "printf '[%s]' \"$#\" \"$@\"\n";
   std::vector<FlockScript> scripts{
       {shell, "", arguments + "exit 3\n"},
-      {shell, "", "echo \"$0 $- ${BASH_VERSION-not bash}\"\n"},
+      {shell, "", "echo \"$- ${BASH_VERSION-not bash}\"\n"},
       {shell + " -e", "", "false\necho continued\n"},
       {shell + " -eu", "", "echo \"$undefined\"\necho continued\n"},
       {shell, "mode=$1\nshift\n", "echo \"$mode\"\n" + arguments},
@@ -68,7 +48,10 @@ std::vector<FlockScript> scripts_for(const std::string& shell) {
       {shell, "read -r header\n", "echo \"header $header\"\ncat\n"},
       {shell, "IFS=:\nexec 3>&1 > /dev/null\n", "echo hidden\necho \"$*\" >&3\n"},
       {shell, "[ $# -eq 9 ] || { echo usage; exit 2; }\n", "echo work\n"},
-      {shell, "", "env | grep -c _LOCK=\n"},
+      {shell, "step() {\nif cat << END\ntext\nEND\nthen echo backup; echo deploy; fi\n}\n",
+       "step\n"},
+      // Like a script that restarts itself with sudo, which clears the environment.
+      {shell, "[ \"$AGAIN\" ] || exec env -u REDLOCK_TOKEN AGAIN=1 \"$0\" \"$@\"\n", arguments},
       {shell, "", "kill -TERM $$\n"},
   };
   if (shell.ends_with("bash")) {
@@ -76,6 +59,10 @@ std::vector<FlockScript> scripts_for(const std::string& shell) {
         {shell, "", "if [[ $1 == --dry-run ]]; then echo dry; else echo deployed; fi\n"});
     scripts.push_back({shell, "set -o pipefail\nlist=(a 'b c')\n",
                        "false | true || printf '[%s]' \"${list[@]}\"\n"});
+    scripts.push_back({shell,
+                       "set -e\nshopt -s extglob\nkind() { case $1 in +(-)*) false ;; esac; }\n"
+                       "shopt -u extglob\n",
+                       "kind \"$1\"\necho continued\n"});
   }
   return scripts;
 }
@@ -89,14 +76,12 @@ class ScriptHostWithShells {
     CHECK_EXIT(Launch(links).under(sandbox.command_prefix()).run(), exit_with(0));
   }
 
-  /// Runs `script` with the words of `call`, followed by arguments that need quoting.
+  /// Runs `script` with the words of `call`, followed by arguments that need quoting. PATH is that
+  /// of cron.
   ProcessResult run(const std::string& script, const std::vector<std::string>& call) const {
     sandbox.write("/srv/script", script, 0755);
     sandbox.write("/srv/lock", "", 0666);
-    std::vector<std::string> argv{"env"};
-    if (contains(lines_of(script).front(), kBusyBoxShell))
-      argv.emplace_back("PATH=/usr/local/busybox:/usr/local/bin:/usr/bin");
-    return sandbox.launch(argv)
+    return sandbox.launch({"env", "PATH=/usr/bin:/bin"})
         .args(call)
         .args({"--dry-run", "last week", "", "*", "two\nlines"})
         .stdin_text("first\nsecond\n")
@@ -117,14 +102,12 @@ class ScriptHostWithShells {
     CHECK(sandbox.read("/srv/lock") == (locked ? "import\n" : ""));
   }
 
-  /// Checks that `script` fails with an error that contains `message`, before it does any work.
-  void check_refused(const std::string& script, const std::vector<std::string>& call,
-                     const std::string& message) const {
-    CAPTURE(script);
-    const ProcessResult result = run(script, call);
-    CHECK(result.termination != exit_with(0));
-    CHECK_MESSAGE(contains(result.err, message), result.err);
-    CHECK_SAFETY(sandbox.read("/srv/lock") == "");
+  /// Converts `original` as in "Locking a whole script", and calls check_equivalent().
+  void check_wrapped(const std::string& original, const std::vector<std::string>& call,
+                     const std::string& wrapper = script_wrapper()) const {
+    CAPTURE(original);
+    sandbox.write("/srv/script.real", replace_all(original, kFlockLines, ""), 0755);
+    check_equivalent(original, wrapper, call);
   }
 
   Sandbox sandbox{kGroupMember};
@@ -132,149 +115,101 @@ class ScriptHostWithShells {
 
 const std::vector<std::string> kScriptShells{"/bin/dash", "/bin/bash", kBusyBoxShell};
 
-TEST_CASE("both forms for a whole script keep its shell, options, arguments, input and status") {
+TEST_CASE("a wrapped script keeps its shell, options, arguments, input and status") {
   SKIP_UNLESS(is_privileged());
   const ScriptHostWithShells host;
   for (const std::string& shell : kScriptShells) {
-    for (const FlockScript& script : scripts_for(shell)) {
-      host.check_equivalent(script.original(), script.with_first_line(), {"./script"});
-      host.check_equivalent(script.original(), script.with_restart(), {"./script"});
-    }
+    for (const FlockScript& script : scripts_for(shell))
+      host.check_wrapped(script.text(), {"./script"});
   }
 }
 
-TEST_CASE("a script that restarts itself keeps the shell and the options that its caller chose") {
+TEST_CASE("the wrapper finds its script through links and PATH, with BusyBox and in a nested run") {
   SKIP_UNLESS(is_privileged());
   const ScriptHostWithShells host;
-  const FlockScript script{"/bin/sh", "",
-                           "echo \"$0 $- ${BASH_VERSION-not bash}\" \"$@\"\nfalse | true\ncat\n"};
+  CHECK_EXIT(host.sandbox.shell("mkdir 'my tools' && ln -s ../script 'my tools/link'").run(),
+             exit_with(0));
+
+  const FlockScript script{"/bin/sh", "", "pwd; printf '[%s]' \"$@\"\n"};
   for (const std::vector<std::string>& call : std::vector<std::vector<std::string>>{
-           {"dash", "script"},
-           {"bash", "-eo", "pipefail", "script"},
-           {"bash", "--posix", "-u", "/srv/script"},
-           {"busybox", "sh", "-e", "script"},
-           {"env", "PATH=/srv:/usr/local/bin:/usr/bin", "script"}}) {
-    host.check_equivalent(script.original(), script.with_restart(), call);
+           {"my tools/link"},
+           {"env", "--chdir=/", "PATH=/srv:/usr/bin", "script"},
+           {"env", "PATH=/usr/local/busybox:/usr/bin", "sh", "script"},
+           {"/usr/local/bin/redlock-run", "deploy", "./script"},
+           {"/usr/local/bin/redlock-run", "import", "./script"}}) {
+    host.check_wrapped(script.text(), call);
   }
 }
 
-TEST_CASE(
-    "a script fails before its work if its #! line is bypassed, or the restart is misplaced") {
+TEST_CASE("a wrapper that repeats the caller's shell passes on its options") {
+  SKIP_UNLESS(is_privileged());
+  const FlockScript script{"/bin/sh", "",
+                           "echo \"${BASH_VERSION-not bash}\"\nfalse\necho continued\n"};
+  ScriptHostWithShells().check_wrapped(script.text(), {"bash", "-e", "script"},
+                                       replace_all(script_wrapper(), " -- ", " -- bash -e "));
+}
+
+TEST_CASE("the wrapper does not start its script while the lock is held, even with REDLOCK_NAME") {
+  SKIP_UNLESS(is_privileged());
+  ScriptHostWithShells host;
+  host.sandbox.install_stub("/srv/script.real");
+  host.sandbox.server().set_px("lock:import", "another host", 600'000);
+
+  CHECK_EXIT(host.run(script_wrapper(), {"REDLOCK_NAME=import", "./script"}), exit_with(1));
+  CHECK_SAFETY(host.sandbox.ran() == "");
+}
+
+TEST_CASE("the three examples run the same programs before and after, and stop at the same error") {
+  SKIP_UNLESS(is_privileged());
+  const ScriptHostWithShells host;
+  const Sandbox& sandbox = host.sandbox;
+  const std::string part = "Locking part of a script";
+  const std::string print_call = "#!/bin/sh\npwd; printf '[%s]' \"$0\" \"$@\"\n";
+  sandbox.write("/srv/fetch-orders", print_call, 0755);
+  sandbox.write("/srv/send-summary", print_call + "echo \"${REDLOCK_NAME-no lock}\"\n", 0755);
+  sandbox.write("/srv/nightly-import", "import-orders \"$@\"\necho continued\n");
+  sandbox.write("/srv/import-region", recipe(part, "\nfetch-orders"), 0755);
+
+  const std::vector<std::string> call{"PATH=/srv:/usr/bin:/bin", "./script", "north america"};
+  for (const char* end : {"exit 0\n", "exit 5\n"}) {
+    sandbox.write("/srv/import-orders", print_call + kLogLock + end, 0755);
+    host.check_equivalent("#!/bin/sh\n" + recipe("Locking one command", "flock "),
+                          "#!/bin/sh\n" + recipe("Locking one command", "redlock-run "), call);
+    host.check_wrapped(recipe("Locking a whole script", kFlockLines), call);
+    host.check_equivalent(recipe(part, "flock 9"), recipe(part, "redlock-run "), call);
+    CHECK(sandbox.read("/srv/lock") == "import\n");
+  }
+}
+
+/// The two beginnings of a script in the manual of 1.3.0. SHELL stands for the shell and its
+/// options.
+constexpr const char* kHasLockForm =
+    R"sh(#!/usr/bin/env -S HAS_LOCK=1 redlock-run -E 1 import -- SHELL
+[ "${HAS_LOCK-}" ] || { echo "execute this script directly" >&2; return 64 2> /dev/null || exit 64; }
+unset HAS_LOCK
+)sh";
+constexpr const char* kUnderLockForm = R"sh(#!SHELL
+if [ -z "${UNDER_LOCK-}" ]; then
+  [ -z "${UNDER_LOCK+set}" ] && sed -n '1{/^#!/!q;};2p' "$0" | grep -q UNDER_LOCK ||
+    { echo "$0: the lock must start on line 2 of an executed #! script" >&2; exit 64; }
+  shell=$(tr '\0' '\n' < /proc/$$/cmdline | me=$0 awk '$0 == ENVIRON["me"] { end = 1 } !end')
+  exec env UNDER_LOCK=1 redlock-run -E 1 import -- $shell "$0" "$@"
+fi
+unset UNDER_LOCK; UNDER_LOCK=
+)sh";
+
+TEST_CASE("scripts that were converted with the whole-script recipes of 1.3.0 keep working") {
   SKIP_UNLESS(is_privileged());
   const ScriptHostWithShells host;
   for (const std::string& shell : kScriptShells) {
-    const FlockScript script{shell, "", ""};
-    const std::vector<std::string> sourced{shell, "-c", ". ./script", "caller"};
-    const std::vector<std::string> piped{"sh", "-c", shell + " -s < script"};
-    for (const auto& call : {{shell, "script"}, sourced, piped})
-      host.check_refused(script.with_first_line(), call, "execute this script directly");
-    for (const auto& call : {sourced, piped})
-      host.check_refused(script.with_restart(), call, "must start on line 2");
-    for (const char* above : {"shift\n", "mode=$1\n", "cd /\n", "trap 'echo cleaned' EXIT\n"})
-      host.check_refused(script.with_restart(above), {"./script"}, "must start on line 2");
-  }
-}
-
-TEST_CASE("a converted script is refused if another one sources it, or if it has no #! line") {
-  SKIP_UNLESS(is_privileged());
-  const ScriptHostWithShells host;
-  const std::string inner = FlockScript{"/bin/sh", "", ""}.with_restart();
-  host.sandbox.write("/srv/inner", inner, 0755);
-  for (const std::string& shell : kScriptShells) {
-    host.check_refused(FlockScript{shell, ". ./inner\n", ""}.with_restart(), {"./script"},
-                       "must start on line 2");
-  }
-  host.sandbox.write("/srv/inner", "# no shell" + inner.substr(inner.find('\n')), 0755);
-  host.check_refused("#!/bin/bash\n./inner\n", {"./script"}, "must start on line 2");
-  host.check_refused(FlockScript{"/bin/bash", "", ""}.with_first_line(),
-                     {"sh", "-c", "echo '. ./script' | bash --norc -i"},
-                     "execute this script directly");
-}
-
-TEST_CASE("a script that a converted script starts does not skip its own lock") {
-  SKIP_UNLESS(is_privileged());
-  const ScriptHostWithShells host;
-  // The inner script acts as a later run would: it cannot join the lease, which is held.
-  const FlockScript outer{"/bin/dash", "", "unset REDLOCK_TOKEN\n./inner\n"};
-  const FlockScript inner{"/bin/dash", "", "echo overlap\n"};
-  for (const std::string& outer_text : {outer.with_first_line(), outer.with_restart()}) {
-    for (const std::string& inner_text : {inner.with_first_line(), inner.with_restart()}) {
-      host.sandbox.write("/srv/inner", inner_text, 0755);
-      const ProcessResult result = host.run(outer_text, {"./script"});
-      CHECK(result.termination == exit_with(1));
-      CHECK_SAFETY(result.out == "");
+    const FlockScript script{shell + " -e", "",
+                             "printf '[%s]' \"$0\" \"$@\"\ncat\nfalse\necho continued\n"};
+    for (const char* form : {kHasLockForm, kUnderLockForm}) {
+      const std::string converted =
+          replace_all(form, "SHELL", script.shell) + kLogLock + script.work;
+      host.check_equivalent(script.text(), converted,
+                            {"PATH=/usr/local/bin:/usr/bin:/bin", "./script"});
     }
-  }
-}
-
-TEST_CASE("the examples for a command and a whole script run the same program before and after") {
-  SKIP_UNLESS(is_privileged());
-  const ScriptHostWithShells host;
-  host.sandbox.write("/usr/local/bin/import-orders",
-                     "#!/bin/sh\necho \"${REDLOCK_NAME-no lock}\" > /srv/lock\n"
-                     "pwd; printf '[%s]' \"$@\"; exit 5\n",
-                     0755);
-  host.sandbox.write("/srv/nightly-import", "import-orders \"$@\"\necho continued\n");
-  host.check_equivalent("#!/bin/sh\n" + recipe("Locking one command", "flock "),
-                        "#!/bin/sh\n" + recipe("Locking one command", "redlock-run "),
-                        {"./script"});
-  const std::string restart = recipe("Locking a whole script", "FLOCKER");
-  for (const std::string& original : {recipe("Locking a whole script", kFlockLines),
-                                      "#!/bin/bash -e\n" + restart + "import-orders \"$@\"\n"}) {
-    host.check_equivalent(original, recipe("Locking a whole script", "HAS_LOCK"), {"./script"});
-    host.check_equivalent(original, recipe(kRestartRecipe, "UNDER_LOCK"), {"./script"});
-  }
-}
-
-TEST_CASE("only the function runs under the lock, and its first error ends the script") {
-  SKIP_UNLESS(is_privileged());
-  Sandbox sandbox(root_and_group_member());
-  for (const char* program : {"fetch-orders", "import-orders", "send-summary"}) {
-    sandbox.install_stub(std::string("/usr/local/bin/") + program);
-  }
-  sandbox.write("/srv/sync", recipe("Locking part of a script", "locked step"), 0755);
-  const Launch script = sandbox.launch({"./sync", "north america"});
-  const std::string expected =
-      "import: fetch-orders [--region] [north america]\nimport: import-orders [north america]\n"
-      "no lock: send-summary\n";
-  CHECK_EXIT(script.run(), exit_with(0));
-  CHECK(sandbox.ran() == expected);
-
-  sandbox.write("/usr/local/bin/fetch-orders", "#!/bin/sh\nexit 3\n", 0755);
-  CHECK_EXIT(script.run(), exit_with(3));
-  CHECK(sandbox.ran() == expected);
-}
-
-TEST_CASE("a locked function has the variables, functions, options and input of the subshell") {
-  SKIP_UNLESS(is_privileged());
-  const ScriptHostWithShells host;
-  const std::string locked =
-      lines_between(recipe("Locking part of a script", "locked step"), "locked()", "region=");
-  struct Part {
-    std::string preamble;
-    std::string work;
-  };
-  for (const Part& part : std::vector<Part>{
-           {"DRY_RUN=1\n", "[ -n \"${DRY_RUN-}\" ] || echo deployed\nenv | grep -c DRY_RUN\n"},
-           {"list=(a 'b c')\ndeclare -A map=([k]=$'v\\nw')\nreadonly fixed=1\n",
-            "printf '[%s]' \"${list[@]}\" \"${map[k]}\" \"$fixed\" \"$0\" \"$@\"\n"},
-           {"declare -A count\nIFS=,\n", "count[eu]=1\ncount[us]=2\necho \"${count[eu]} $*\"\n"},
-           {"set -E\ntrap 'exit 3' ERR\n", "false\necho continued\n"},
-           {"set -e\nexport SHELLOPTS\n", "echo \"$-\" | tr -d c\n"},
-           {"set -euo pipefail\n", "false | true\necho continued\n"},
-           {"shopt -s extglob nullglob\nkind() { case $1 in +(-)*) echo option ;; esac; }\n",
-            "kind \"$1\"\necho no-such-*\n"},
-           {"read -r header\ncd /\numask 027\n", "echo \"$header\"\ncat\npwd\numask\n"},
-           {"trap 'echo cleaned' EXIT\nvalue=outer\n", "value=inner\nexit 6\n"}}) {
-    const std::string start = "#!/bin/bash\n" + part.preamble;
-    const std::string work = "echo \"${REDLOCK_NAME-no lock}\" > /srv/lock\n" + part.work;
-    const std::string rest = "echo \"status $? ${value-}\"\n";
-    const std::string original = start + "(\nflock 9\n" + work + ") 9> /run/lock/import\n" + rest;
-    const std::string converted =
-        start + locked + "step() {\n" + work + "}\nlocked step \"$@\"\n" + rest;
-    host.check_equivalent(original, converted, {"./script"});
-    // As in a pipeline, the script itself runs under another lock.
-    host.check_equivalent(original, converted, {"redlock-run", "deploy", "./script"});
   }
 }
 

@@ -31,8 +31,7 @@ TEST_CASE("every recipe has a test") {
       // recipes_systemd_test.cpp
       "Existing systemd timer", "systemd timer", "Leader election",
       // recipes_script_test.cpp
-      "Locking one command", "Locking a whole script",
-      "A script that restarts itself under the lock", "Locking part of a script",
+      "Locking one command", "Locking a whole script", "Locking part of a script",
       // recipes_ci_test.cpp
       "CI pipelines", "GitHub Actions", "GitLab CI/CD", "A pool of machines",
       // recipes_container_test.cpp
