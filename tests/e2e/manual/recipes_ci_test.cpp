@@ -13,6 +13,7 @@
 #include "support/lock_run.h"
 #include "support/requirements.h"
 #include "support/sandbox.h"
+#include "support/test_size.h"
 
 namespace redlock::test {
 namespace {
@@ -28,6 +29,7 @@ class CiRunner {
                   "mkdir -p \"$2/bin\" && cp /usr/local/bin/redlock-run \"$2/bin\"\n",
                   0755);
     CHECK_EXIT(sandbox.shell(recipe("CI pipelines", "docker build")).run(), exit_with(0));
+    CHECK_MESSAGE(!sandbox.exists("/srv/vendor"), "Go reserves this directory");
     sandbox.remove("/usr/local/bin/redlock-run");
     sandbox.remove("/etc/redlock-run.conf");
     set_deployment(
@@ -68,9 +70,9 @@ class CiRunner {
         commands += line == "|" ? literal_block(entry(file, key), "- |") : line + '\n';
       }
     }
-    sandbox.write("/srv/job.sh", commands);
+    sandbox.write("/srv/job-" + job, commands);
     return with_variables(
-        sandbox.launch({"bash", "-e", "job.sh"}), entry(file, "variables"),
+        sandbox.launch({"bash", "-e", "job-" + job}), entry(file, "variables"),
         {{"$LOCK_PASSWORD", secret}, {"$CI_JOB_URL", "https://ci.example/app/jobs/" + job_id}});
   }
 
@@ -132,6 +134,34 @@ TEST_CASE("CI: two pipelines deploy and verify sequentially, and the second name
     const std::string pipeline = "begin production\nend\ndeploy-production: verify.sh\n";
     CHECK(runner.sandbox.ran() == pipeline + pipeline);
   }
+}
+
+TEST_CASE("CI: every recipe survives a stall of the server for 10 s") {
+  SKIP_UNLESS(is_privileged());
+  // Both deployments have the same lock name, so each needs its own server.
+  CiRunner github(kGroupMember);
+  CiRunner gitlab(kGroupMember);
+  const std::string script = "#!/bin/sh\necho $0 >> ran\nuntil [ -e go ]; do sleep 0.1; done\n";
+  github.sandbox.write("/srv/run-tests.sh", script, 0755);
+  github.set_deployment(recipe("A pool of machines", "run-tests"));
+  gitlab.sandbox.write("/srv/publish.sh", script, 0755);
+  gitlab.sandbox.install_stub("/srv/smoke-test.sh");
+
+  std::array jobs{github.github_step().start(), gitlab.gitlab_job("deploy").start(),
+                  gitlab.gitlab_job("release").env("CI_PIPELINE_ID", "1").start()};
+  REQUIRE(wait_until(
+      [&] { return lines_of(github.sandbox.ran() + gitlab.sandbox.ran()).size() == 3; }));
+
+  // The worst time for a stall is just before a renewal.
+  sleep_for(milliseconds(full_or_quick(9000, 0)));
+  for (CiRunner* runner : {&github, &gitlab}) runner->sandbox.server().pause();
+  sleep_for(milliseconds(10'000));
+  for (CiRunner* runner : {&github, &gitlab}) {
+    runner->sandbox.server().resume();
+    runner->sandbox.write("/srv/go", "");
+  }
+
+  for (Run& job : jobs) CHECK_EXIT(job.wait(), exit_with(0));
 }
 
 TEST_CASE("CI: a step ends at its first line that fails") {
@@ -204,7 +234,7 @@ TEST_CASE("pool: no two runs get the same machine, and a slot can be locked for 
   Sandbox sandbox(kGroupMember);
   const std::string script =
       "#!/bin/sh\necho $1 >> /srv/ran\nuntil [ -e go-$1 ]; do sleep 0.02; done\nrm go-$1\n";
-  sandbox.write("/srv/run-tests.sh", script, 0755);
+  sandbox.write("/srv/run-tests.sh", replace_all(script, "$1", "test-$REDLOCK_SLOT"), 0755);
   sandbox.write("/srv/reinstall.sh", script, 0755);
   const auto machines = [&sandbox] {
     const std::vector<std::string> lines = lines_of(sandbox.read("/srv/ran"));

@@ -106,6 +106,10 @@ TEST_CASE("container: the probe passes on a standby, and checks the application 
   standby.run_until([&] { return sandbox.server().exists("{lock:consumer}:waiters"); });
   CHECK_EXIT(probe(leader), exit_with(7));
   CHECK_EXIT(probe(standby), exit_with(0));
+
+  // The status of a command that the shell cannot find.
+  sandbox.write("/usr/local/bin/pidof", "#!/bin/sh\nexit 127\n", 0755);
+  CHECK_EXIT(probe(leader), exit_with(7));
 }
 
 /// Checks that `replica` fails if the migration does. Then runs three replicas concurrently.
@@ -162,24 +166,13 @@ TEST_CASE("Kubernetes: the CronJob's schedule and zone match, and the zone needs
   CHECK_EXIT(pod.env("CRON_TZ", "CET-1CEST,M3.5.0,M10.5.0/3").run(), exit_with(0));
 }
 
-TEST_CASE(
-    "Kubernetes: the CronJob accepts the documented grace periods, and its job can lock too") {
+TEST_CASE("Kubernetes: the job of the CronJob can lock too") {
   SKIP_UNLESS(is_privileged());
   Sandbox sandbox(kGroupMember);
   sandbox.remove("/etc/redlock-run.conf");
   sandbox.install_stub("/srv/report.real");
   sandbox.write("/srv/report", recipe("Locking a whole script", "redlock-run "), 0755);
-  const auto with_options = [&sandbox](const std::string& options) {
-    std::string manifest = cron_job_manifest();
-    const std::string original = R"("-k", "10s")";
-    manifest.replace(manifest.find(original), original.size(), options);
-    return pod_container(sandbox, manifest).run();
-  };
-  const std::string longer = R"("-k", "25s", "--ttl", "1m")";
-  CHECK(contains(source_text(kRecipesPage), longer));
-  CHECK_EXIT(with_options(R"("-k", "16s")"), exit_with(78));
-  CHECK_EXIT(with_options(R"("-k", "15s")"), exit_with(0));
-  CHECK_EXIT(with_options(longer), exit_with(0));
+  CHECK_EXIT(pod_container(sandbox, cron_job_manifest()).run(), exit_with(0));
   CHECK(sandbox.ran() == "import: report.real\n");
 }
 

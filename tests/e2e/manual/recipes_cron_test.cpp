@@ -146,6 +146,33 @@ TEST_CASE("converted lines keep their quotes, % and input, and record a failure 
   CHECK(sandbox.mail() == "");
 }
 
+TEST_CASE("jobs that shared a lock file run one after the other on two hosts, even in a freeze") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("cron", "cron"));
+  Sandbox sandbox(kGroupMember);
+  sandbox.write(
+      "/srv/dump",
+      "#!/bin/sh\necho begin >> ran\nuntil [ -e go ]; do sleep 0.02; done\necho end >> ran\n",
+      0755);
+  sandbox.install_stub("/srv/vacuum");
+  const std::string crontab = guide("Jobs that share a lock file", "redlock-run ");
+  const std::string zone = NightlyZones().first_night();
+
+  // Without its second line, the first host cannot get both jobs.
+  Run first = start_cron(sandbox, replace_all(crontab, line_in(crontab, "vacuum"), ""), zone);
+  first.run_until([&] { return !sandbox.ran().empty(); });
+  Run second = start_cron(sandbox, crontab, zone);
+  second.run_until([&] { return sandbox.server().exists("{lock:db}:waiters"); });
+
+  const std::string freeze = guide("Freeze for a deployment", "--pause 30m");
+  CHECK_EXIT(sandbox.shell(replace_all(freeze, "migrate", "db")).run(), exit_with(0));
+  sandbox.write("/srv/go", "");
+  for (Run* cron : {&first, &second}) wait_for_jobs(sandbox, *cron, 0);
+
+  CHECK_SAFETY(sandbox.ran() == "begin\nend\ndb: vacuum\n");
+  CHECK(sandbox.mail() == "");
+}
+
 TEST_CASE("the forms that the guide warns about hide a failure, and their replacements do not") {
   SKIP_UNLESS(is_privileged());
   SKIP_UNLESS(has_program("dash", "dash"));

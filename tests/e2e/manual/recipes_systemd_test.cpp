@@ -350,6 +350,23 @@ TEST_CASE("existing timer: with retries, the units stay failed after the last at
   check_failed_after_retries(timer.sandbox, kCleanupService);
 }
 
+TEST_CASE("existing timer: with retries, a late start waits for the server") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("systemctl", "systemd"));
+  CleanupTimer timer;
+  timer.add(timer.blocks.retries);
+  const SystemdHost host(timer.sandbox);
+
+  timer.sandbox.server().stop();
+  Run start = host.shell("systemctl start " + kCleanupService).start();
+  host.wait_for(kCleanupService, "ActiveState", "activating");
+  sleep_for(milliseconds(2000));
+  timer.sandbox.server().restart();
+
+  CHECK_EXIT(start.wait(), exit_with(0));
+  CHECK(timer.sandbox.read("/srv/log") == "daemon: cleanup --expired\n");
+}
+
 TEST_CASE("existing timer: with retries, the unit fails if the job cannot be started at all") {
   SKIP_UNLESS(is_privileged());
   SKIP_UNLESS(has_program("systemctl", "systemd"));
@@ -366,7 +383,7 @@ TEST_CASE("existing timer: with retries, the unit fails if the job cannot be sta
                             {"--attempts", "-r redis://:old-password@lock-server --attempts", "77"},
                             {"Mon..Fri", "Mon..Fry", "64"},
                             {"--attempts", "--config /etc/missing --attempts", "78"},
-                            {"5m --attempts 3 -w 2h", "1s -r redis://lock-1", "69"},
+                            {"-w 2h", "-w 1s -r redis://lock-1", "69"},
                             {"=redlock-run", "=/usr/bin/missing", "203"},
                             {"Restart=", "SupplementaryGroups=missing\nRestart=", "216"},
                             {"Restart=", "User=missing\nRestart=", "217"}}) {
