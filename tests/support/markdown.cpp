@@ -48,16 +48,19 @@ std::vector<MarkdownSection> markdown_sections(const std::string& text) {
   REQUIRE(text.starts_with("# "));
   const std::string indent(4, ' ');
   std::vector<MarkdownSection> sections;
-  bool fenced = false;
+  std::string open_fence;
   std::string block;
   const auto end_block = [&] {
-    if (!block.empty()) sections.back().code_blocks.insert(std::exchange(block, ""));
+    if (block.empty()) return;
+    if (open_fence == "```sh" || block.starts_with("#!"))
+      sections.back().shell_blocks.insert(block);
+    sections.back().code_blocks.insert(std::exchange(block, ""));
   };
   for (const std::string& line : lines_of(text)) {
     if (line.starts_with("```")) {
       end_block();
-      fenced = !fenced;
-    } else if (fenced) {
+      open_fence = open_fence.empty() ? line : "";
+    } else if (!open_fence.empty()) {
       block += line + '\n';
     } else if (line.starts_with(indent)) {
       block += line.substr(indent.size()) + '\n';
@@ -71,7 +74,7 @@ std::vector<MarkdownSection> markdown_sections(const std::string& text) {
     }
   }
   end_block();
-  REQUIRE_FALSE(fenced);
+  REQUIRE(open_fence.empty());
   return sections;
 }
 

@@ -16,6 +16,8 @@ struct MarkdownSection {
   /// Fenced and indented blocks, without their fences or indentation. Their order is not kept,
   /// so that no test can depend on it.
   std::multiset<std::string> code_blocks = {};
+  /// Those of `code_blocks` whose fence names the language sh, or that start with a #! line.
+  std::multiset<std::string> shell_blocks = {};
 
   /// The anchor that GitHub generates for the heading.
   std::string anchor() const;
