@@ -94,7 +94,7 @@ void Sandbox::start() {
        {"/etc/default", "/etc/cron.d", "/etc/systemd/system", "/srv", "/usr/sbin"}) {
     std::filesystem::create_directories(dir_.path() + directory);
   }
-  install();
+  write("/usr/local/bin/redlock-run", read_file(binary()), 0755);
   write("/etc/hosts", kHosts);
   write("/etc/crontab", "");
   dir_.write("usr/sbin/sendmail", "#!/bin/sh\nexec cat >> /srv/mail\n", 0755);
@@ -107,11 +107,6 @@ void Sandbox::start() {
 }
 
 Sandbox::~Sandbox() = default;
-
-void Sandbox::install() const {
-  const ProcessResult result = cmake_install("/usr/local").env("DESTDIR", dir_.path()).run();
-  REQUIRE_MESSAGE(result.termination == exit_with(0), result.err);
-}
 
 RedisServer::Options Sandbox::server_at(const std::string& address) const {
   RedisServer::Options options;

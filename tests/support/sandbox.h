@@ -19,7 +19,7 @@ inline const std::string kGroupMember = "app";
 std::string root_and_group_member();
 
 /// Has a private network, /etc, /srv, /usr/local and sendmail; the rest is shared with the host.
-/// Requires root, cmake, ip (iproute2), nsenter, setpriv and unshare (util-linux).
+/// Requires root, ip (iproute2), nsenter, setpriv and unshare (util-linux).
 class Sandbox {
  public:
   /// Without a configuration file, and with a server that has no password.
@@ -60,7 +60,6 @@ class Sandbox {
 
  private:
   void start();
-  void install() const;
   void add_accounts() const;
 
   std::string user_ = "root";

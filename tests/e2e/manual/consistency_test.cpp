@@ -192,9 +192,14 @@ TEST_CASE("the README and the manual mention only existing options") {
 }
 
 /// Packages install to /usr/bin, and source builds to /usr/local/bin.
-TEST_CASE("no example depends on where the program is installed") {
+TEST_CASE("only the installation instructions depend on where the program is installed") {
   for (const std::string& path : user_documents()) {
-    CHECK_MESSAGE(!contains(source_text(path), "/bin/redlock"), path);
+    std::string chapter;
+    for (const std::string& line : lines_of(source_text(path))) {
+      if (line.starts_with("## ")) chapter = line;
+      if (contains(line, "/bin/redlock"))
+        CHECK_MESSAGE(chapter == "## Install and uninstall", line);
+    }
   }
 }
 

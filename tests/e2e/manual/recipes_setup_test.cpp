@@ -33,7 +33,7 @@ TEST_CASE("every recipe has a test") {
       // recipes_script_test.cpp
       "Locking one command", "Locking a whole script", "Locking part of a script",
       // recipes_ci_test.cpp
-      "CI pipelines", "GitHub Actions", "GitLab CI/CD", "A pool of machines",
+      "GitHub Actions", "GitLab CI/CD", "A pool of machines",
       // recipes_container_test.cpp
       "Container image", "Database migration", "Kubernetes init container",
       "Kubernetes CronJob in two clusters",

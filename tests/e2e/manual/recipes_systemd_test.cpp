@@ -64,9 +64,18 @@ std::string for_user_of(const Sandbox& sandbox, std::string units) {
   return units;
 }
 
+/// Follows the first step of the timer recipe.
+void install_template_units(const Sandbox& sandbox) {
+  for (const std::string unit : {"redlock-run@.service", "redlock-run@.timer"})
+    sandbox.write("/srv/" + unit, source_text("scripts/packaging/" + unit));
+  const std::string command = recipe("systemd timer", "redlock-run@.service");
+  CHECK_EXIT(Launch({"sh", "-c", command}).under(sandbox.command_prefix()).run(), exit_with(0));
+}
+
 /// Follows the timer recipe up to the systemctl commands, with `script` as the job.
 void install_report(const Sandbox& sandbox, const std::string& script) {
   const TimerRecipe timer;
+  install_template_units(sandbox);
   sandbox.write("/srv/report", script);
   CHECK_EXIT(Launch({"sh", "-ec", timer.install}).under(sandbox.command_prefix()).run(),
              exit_with(0));
@@ -170,6 +179,7 @@ TEST_CASE("systemd service: without a drop-in, a second host skips the job durin
   SKIP_UNLESS(is_privileged());
   SKIP_UNLESS(has_program("systemctl", "systemd"));
   Sandbox sandbox("root");
+  install_template_units(sandbox);
   sandbox.install_stub("/etc/redlock-run/report");
   const SystemdHost first(sandbox);
   const SystemdHost second(sandbox);
@@ -185,6 +195,7 @@ TEST_CASE("systemd service: with --attempts and -w in the drop-in, a waiting hos
   SKIP_UNLESS(is_privileged());
   SKIP_UNLESS(has_program("systemctl", "systemd"));
   Sandbox sandbox("root");
+  install_template_units(sandbox);
   write_files(sandbox, with_unit_options(for_user_of(sandbox, TimerRecipe().drop_ins),
                                          "--attempts 3 -w 2h"));
   set_report_zone(sandbox, NightlyZones().first_night());
@@ -244,6 +255,7 @@ TEST_CASE("systemd timer: the job does not run if the server setting is malforme
   SKIP_UNLESS(is_privileged());
   SKIP_UNLESS(has_program("systemctl", "systemd"));
   Sandbox sandbox;
+  install_template_units(sandbox);
   sandbox.install_stub("/etc/redlock-run/report");
   const SystemdHost host(sandbox);
   for (const char* setting :
