@@ -165,6 +165,8 @@ add_test(NAME layers.self_test COMMAND "${PROJECT_SOURCE_DIR}/scripts/check-laye
 # other slots until the longest running test has ended.
 set_tests_properties(e2e.processes.fork_storm e2e.processes.rlimits unit.os.process_tree_fork_storm
   PROPERTIES RUN_SERIAL TRUE)
+# The demo has short leases, and chooses its ports without reserving them.
+set_tests_properties(e2e.cli.demo PROPERTIES RUN_SERIAL TRUE)
 # Start the longest tests first so that the others run in parallel with them.
 get_property(tests DIRECTORY PROPERTY TESTS)
 set(longest auto_ttl random_faults cluster failed_requests other_lock_clients liveness slow_servers lua_portability

@@ -1,0 +1,29 @@
+// scripts/demo, with the program that has already been built.
+#include <doctest/doctest.h>
+
+#include "support/lock_run.h"
+
+namespace redlock::test {
+namespace {
+
+TEST_CASE("the demo ignores the caller's settings for redlock-run") {
+  const TempDir dir;
+  const ProcessResult result = Launch({RR_SOURCE_DIR "/scripts/demo", "--binary", binary()})
+                                   .env("REDISCLI_AUTH", "a-long-password")
+                                   .env("REDLOCK_RUN_PASSWORD", "another-password")
+                                   .env("REDLOCK_RUN_REDIS", "unix://" + dir.file("no-server"))
+                                   .env("REDLOCK_RUN_CONFIG", dir.write("config", "wait = inf\n"))
+                                   .env("REDLOCK_RUN_PREFIX", "staging:")
+                                   .env("NOTIFY_SOCKET", dir.file("no-systemd"))
+                                   .env("CRON_TZ", "Europe/Atlantis")
+                                   .env("TZ", "IST-5:30")
+                                   .env("SHELL", dir.file("no-shell"))
+                                   .run(milliseconds(120'000));
+
+  INFO(result.out);
+  CHECK_EXIT(result, exit_with(0));
+  CHECK(result.err == "");
+}
+
+}  // namespace
+}  // namespace redlock::test
