@@ -13,7 +13,8 @@ inline bool contains(const std::string& text, const std::string& part) {
 }
 
 /// `text` with each `from`, which must not be empty, replaced by `to`.
-inline std::string replace_all(std::string text, const std::string& from, const std::string& to) {
+[[nodiscard]] inline std::string replace_all(std::string text, const std::string& from,
+                                             const std::string& to) {
   for (std::size_t at = 0; (at = text.find(from, at)) != std::string::npos; at += to.size()) {
     text.replace(at, from.size(), to);
   }

@@ -73,7 +73,7 @@ struct Invocation {
     if (setting.form == Form::file) {
       file.push_back(key + " = " + setting.value.value_or("1"));
     } else if (setting.form == Form::variable) {
-      replace_all(key, "-", "_");
+      key = replace_all(key, "-", "_");
       environment.push_back("REDLOCK_RUN_" + ascii_upper(key) + "=" + setting.value.value_or("1"));
     } else if (setting.form == Form::joined && !setting.value.value_or("").empty()) {
       arguments.push_back(setting.option + "=" + *setting.value);

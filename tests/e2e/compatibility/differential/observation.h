@@ -42,11 +42,6 @@ struct Observation {
   }
 };
 
-inline void replace_all(std::string& text, const std::string& from, const std::string& to) {
-  for (std::size_t at = 0; (at = text.find(from, at)) != std::string::npos; at += to.size())
-    text.replace(at, from.size(), to);
-}
-
 /// Replaces ports, run IDs, fencing tokens, the pids of the steps, and slot numbers, which are
 /// random. Times and durations are rounded to hours, so a wrong unit or zone is still a difference.
 struct Normalizer {
@@ -56,7 +51,7 @@ struct Normalizer {
 
   std::string text(std::string input) const {
     input = without_ports(input);
-    replace_all(input, "less than 1s", "0ms");
+    input = replace_all(input, "less than 1s", "0ms");
     std::string result;
     for (std::size_t at = 0; at < input.size();) {
       std::size_t end = at;
@@ -102,7 +97,7 @@ struct Normalizer {
  private:
   std::string without_ports(std::string input) const {
     for (std::size_t i = 0; i < addresses.size(); ++i)
-      replace_all(input, addresses[i], "<server " + std::to_string(i) + ">");
+      input = replace_all(input, addresses[i], "<server " + std::to_string(i) + ">");
     return input;
   }
   static std::string hours(double seconds) {
