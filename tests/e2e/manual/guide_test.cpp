@@ -161,6 +161,19 @@ TEST_CASE("guide: a freeze does not block the deployment's own migration") {
   run_procedure(sandbox, freeze.resume + "redlock-run nightly true");
 }
 
+TEST_CASE("guide: a shell under the lock keeps pipelines out, and can deploy during a freeze") {
+  SKIP_UNLESS(is_privileged());
+  const Sandbox sandbox(kGroupMember);
+  sandbox.install_stub("/srv/deploy.sh");
+  const std::string deploy = "redlock-run deploy-production ./deploy.sh ";
+  const std::string typed = "env -u REDLOCK_TOKEN " + deploy + "pipeline\n" + FreezeSteps().pause +
+                            deploy + "fix\nexit\n";
+
+  CHECK_EXIT(sandbox.shell(guide("Freeze for a deployment", "bash")).stdin_text(typed).run(),
+             exit_with(0));
+  CHECK_SAFETY(sandbox.ran() == "deploy-production: deploy.sh [fix]\n");
+}
+
 TEST_CASE("guide: a hung job is stopped from another host, and no run starts in the meantime") {
   SKIP_UNLESS(is_privileged());
   Sandbox sandbox(kGroupMember);
@@ -226,6 +239,25 @@ TEST_CASE("guide: a changed schedule is stored without running the job") {
       nlohmann::json::parse(run_procedure(sandbox, "redlock-run --json --status nightly"));
   CHECK(job.at("due") == job.at("next"));
   run_procedure(sandbox, "redlock-run --history --overdue 1s");
+}
+
+TEST_CASE("guide: a changed schedule is also stored if its latest time is done") {
+  SKIP_UNLESS(is_privileged());
+  TranscriptHosts hosts;
+  constexpr std::int64_t kSunday = 6 * VirtualTime::kDay;
+  constexpr std::int64_t kMonday = 7 * VirtualTime::kDay;
+  for (const std::int64_t night : {kSunday, kMonday}) {
+    hosts.time.advance_to(night);
+    hosts.runner.run("web1", "redlock-run --schedule '30 2 * * *' nightly true");
+  }
+
+  // The command would fail if it were started, because ./report does not exist.
+  hosts.time.advance_to(kMonday + 9 * VirtualTime::kHour);
+  const std::string command = guide("Change a schedule", "--max-delay 1s");
+  hosts.runner.run("web1", replace_all(command, "0 4 * * *", "30 2 * * 0"));
+
+  hosts.time.advance_to(kMonday + 2 * VirtualTime::kDay);
+  hosts.runner.run("web1", "redlock-run --history --overdue 15m");
 }
 
 TEST_CASE("guide: a renamed job runs only under its new name, and the old one is retired") {

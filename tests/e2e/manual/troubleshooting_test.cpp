@@ -155,6 +155,7 @@ TEST_CASE("the page explains the messages about a job that was not started or wa
       {"redlock-run -q --history --overdue 15m", "no runs with --schedule recorded"},
       {"admin SET lock:foreign 1; redlock-run -q foreign true", "it never expires"},
       {held + "a true", "held by"},
+      {held + "-w 1 a true 2>&1 | tail -n 1", "gave up after"},
       {held + "-q --schedule @yearly a true", "the lock is taken by other work"},
       {"redlock-run --once-per 1h b true; redlock-run b true", "free again in"},
       {"redlock-run --pause 1h a > /dev/null; redlock-run a true", "paused by"},
