@@ -158,9 +158,6 @@ endif()
 
 # ---- Installation
 
-# Without this, a umask such as 027 would make the new directories inaccessible to other users.
-set(CMAKE_INSTALL_DEFAULT_DIRECTORY_PERMISSIONS
-    OWNER_READ OWNER_WRITE OWNER_EXECUTE GROUP_READ GROUP_EXECUTE WORLD_READ WORLD_EXECUTE)
 install(TARGETS redlock-run DESTINATION ${CMAKE_INSTALL_BINDIR})
 add_subdirectory(man)
 install(FILES README.md CHANGELOG.md scripts/packaging/copyright scripts/packaging/redlock-run.rules.yml

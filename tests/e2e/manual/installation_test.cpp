@@ -99,7 +99,16 @@ TEST_CASE("a tarball is installed and upgraded, and the guide lists all its file
 
 TEST_CASE("all users can read what cmake installs") {
   const TempDir prefix;
-  CHECK_EXIT(cmake_install(prefix.path()).umask(027).run(), exit_with(0));
+  // As in cmake_install(), naming the component preserves the manifest of the user's installation.
+  const std::string command = replace_all(value_in(guide("From the source tree", "cmake"), "sudo "),
+                                          "build/release", ". --component Unspecified");
+  CHECK_EXIT(Launch({"sh", "-c", command})
+                 .cwd(std::filesystem::path(binary()).parent_path())
+                 .env("DESTDIR", prefix.path())
+                 .umask(027)
+                 .run(),
+             exit_with(0));
+  REQUIRE(!std::filesystem::is_empty(prefix.path()));
 
   using std::filesystem::perms;
   for (const auto& entry : std::filesystem::recursive_directory_iterator(prefix.path())) {
