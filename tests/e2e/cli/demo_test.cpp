@@ -1,6 +1,8 @@
 // scripts/demo, with the program that has already been built.
 #include <doctest/doctest.h>
 
+#include <filesystem>
+
 #include "support/lock_run.h"
 
 namespace redlock::test {
@@ -8,7 +10,8 @@ namespace {
 
 TEST_CASE("the demo ignores the caller's settings for redlock-run") {
   const TempDir dir;
-  const ProcessResult result = Launch({RR_SOURCE_DIR "/scripts/demo", "--binary", binary()})
+  const ProcessResult result = Launch({RR_SOURCE_DIR "/scripts/demo", "--binary", "./redlock-run"})
+                                   .cwd(std::filesystem::path(binary()).parent_path())
                                    .env("REDISCLI_AUTH", "a-long-password")
                                    .env("REDLOCK_RUN_PASSWORD", "another-password")
                                    .env("REDLOCK_RUN_REDIS", "unix://" + dir.file("no-server"))
