@@ -169,7 +169,7 @@ TEST_CASE("guide: a shell under the lock keeps pipelines out, and can deploy dur
   const std::string typed = "env -u REDLOCK_TOKEN " + deploy + "pipeline\n" + FreezeSteps().pause +
                             deploy + "fix\nexit\n";
 
-  CHECK_EXIT(sandbox.shell(guide("Freeze for a deployment", "bash")).stdin_text(typed).run(),
+  CHECK_EXIT(sandbox.shell(guide("Deploy a fix during a freeze", "bash")).stdin_text(typed).run(),
              exit_with(0));
   CHECK_SAFETY(sandbox.ran() == "deploy-production: deploy.sh [fix]\n");
 }

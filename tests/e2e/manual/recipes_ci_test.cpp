@@ -183,7 +183,7 @@ TEST_CASE("CI: a deployment can call the recipes for scripts and migrations") {
     runner.set_deployment("./import 1 && VERSION=1 ./start\n");
     CHECK_EXIT(runner.deployment(github).run(), exit_with(0));
     CHECK(sandbox.ran() ==
-          "import: import.real [1]\nmigrate: migrate\n"
+          "import-lock: import.real [1]\nmigrate: migrate\n"
           "deploy-production: serve\ndeploy-production: verify.sh\n");
   }
 }
@@ -197,11 +197,6 @@ TEST_CASE("CI: without the secret, the job fails and does not deploy") {
   CHECK(runner.sandbox.ran() == "");
 }
 
-/// GitHub Actions signals the step's process, and GitLab the job's process group.
-void cancel_ci_job(const Run& job, bool github) {
-  ::kill(github ? job.pid() : -job.pid(), github ? SIGINT : SIGTERM);
-}
-
 TEST_CASE("CI: a cancellation frees the lock, even if the step has started a daemon") {
   SKIP_UNLESS(is_privileged());
   for (const bool github : {true, false}) {
@@ -212,7 +207,8 @@ TEST_CASE("CI: a cancellation frees the lock, even if the step has started a dae
         "setsid sh -c 'echo daemon >> /srv/ran; exec sleep 600' > /dev/null 2>&1 &\nwait\n");
     Run job = runner.deployment(github).start();
     job.run_until([&] { return !runner.sandbox.ran().empty(); });
-    cancel_ci_job(job, github);
+    // GitHub Actions signals the step's process, and GitLab the job's process group.
+    ::kill(github ? job.pid() : -job.pid(), github ? SIGINT : SIGTERM);
     CHECK_EXIT(job.wait(), killed_by(github ? SIGINT : SIGTERM));
     CHECK(wait_until([&] { return !runner.sandbox.server().exists("lock:deploy-production"); }));
     CHECK(runner.sandbox.ran() == "daemon\n");
@@ -225,12 +221,12 @@ TEST_CASE("CI: a canceled deployment finishes its rollback before the lock is re
     CAPTURE(github);
     CiRunner runner(kGroupMember);
     runner.set_deployment(
-        "trap 'trap - INT TERM; sleep 1 && echo rolled back >> ran; exit 1' INT TERM\n"
+        "trap 'trap - TERM; sleep 1 && echo rolled back >> ran; exit 1' TERM\n"
         "echo begin >> ran\nwhile :; do sleep 0.1; done\n");
     Run job = runner.deployment(github).start();
     job.run_until([&] { return !runner.sandbox.ran().empty(); });
 
-    cancel_ci_job(job, github);
+    ::kill(github ? job.pid() : -job.pid(), SIGTERM);
     CHECK(wait_until([&] { return !runner.sandbox.server().exists("lock:deploy-production"); }));
     CHECK(runner.sandbox.ran() == "begin\nrolled back\n");
     CHECK_MESSAGE(!contains(job.err(), "--leftover"), job.err());

@@ -173,7 +173,7 @@ TEST_CASE("Kubernetes: the job of the CronJob can lock too") {
   sandbox.install_stub("/srv/report.real");
   sandbox.write("/srv/report", recipe("Locking a whole script", "redlock-run "), 0755);
   CHECK_EXIT(pod_container(sandbox, cron_job_manifest()).run(), exit_with(0));
-  CHECK(sandbox.ran() == "import: report.real\n");
+  CHECK(sandbox.ran() == "import-lock: report.real\n");
 }
 
 TEST_CASE("Kubernetes: the second cluster runs the CronJob only if the first one fails") {

@@ -99,7 +99,7 @@ class ScriptHostWithShells {
     INFO("stderr: ", after.err);
     CHECK(after.termination == before.termination);
     CHECK(after.out == before.out);
-    CHECK(sandbox.read("/srv/lock") == (locked ? "import\n" : ""));
+    CHECK(sandbox.read("/srv/lock") == (locked ? "import-lock\n" : ""));
   }
 
   /// Converts `original` as in "Locking a whole script", and calls check_equivalent().
@@ -136,7 +136,7 @@ TEST_CASE("the wrapper finds its script through links and PATH, with BusyBox and
            {"env", "--chdir=/", "PATH=/srv:/usr/bin", "script"},
            {"env", "PATH=/usr/local/busybox:/usr/bin", "sh", "script"},
            {"/usr/local/bin/redlock-run", "deploy", "./script"},
-           {"/usr/local/bin/redlock-run", "import", "./script"}}) {
+           {"/usr/local/bin/redlock-run", "import-lock", "./script"}}) {
     host.check_wrapped(script.text(), call);
   }
 }
@@ -153,9 +153,9 @@ TEST_CASE("the wrapper does not start its script while the lock is held, even wi
   SKIP_UNLESS(is_privileged());
   ScriptHostWithShells host;
   host.sandbox.install_stub("/srv/script.real");
-  host.sandbox.server().set_px("lock:import", "another host", 600'000);
+  host.sandbox.server().set_px("lock:import-lock", "another host", 600'000);
 
-  CHECK_EXIT(host.run(script_wrapper(), {"REDLOCK_NAME=import", "./script"}), exit_with(1));
+  CHECK_EXIT(host.run(script_wrapper(), {"REDLOCK_NAME=import-lock", "./script"}), exit_with(1));
   CHECK_SAFETY(host.sandbox.ran() == "");
 }
 
@@ -167,7 +167,7 @@ TEST_CASE("the three examples run the same programs before and after, and stop a
   const std::string print_call = "#!/bin/sh\npwd; printf '[%s]' \"$0\" \"$@\"\n";
   sandbox.write("/srv/fetch-orders", print_call, 0755);
   sandbox.write("/srv/send-summary", print_call + "echo \"${REDLOCK_NAME-no lock}\"\n", 0755);
-  sandbox.write("/srv/nightly-import", "import-orders \"$@\"\necho continued\n");
+  sandbox.write("/srv/nightly-import", "#!/bin/sh -e\nimport-orders\necho continued\n", 0755);
   sandbox.write("/srv/import-region", recipe(part, "\nfetch-orders"), 0755);
 
   const std::vector<std::string> call{"PATH=/srv:/usr/bin:/bin", "./script", "north america"};
@@ -177,14 +177,14 @@ TEST_CASE("the three examples run the same programs before and after, and stop a
                           "#!/bin/sh\n" + recipe("Locking one command", "redlock-run "), call);
     host.check_wrapped(recipe("Locking a whole script", kFlockLines), call);
     host.check_equivalent(recipe(part, "flock 9"), recipe(part, "redlock-run "), call);
-    CHECK(sandbox.read("/srv/lock") == "import\n");
+    CHECK(sandbox.read("/srv/lock") == "import-lock\n");
   }
 }
 
 /// The two beginnings of a script in the manual of 1.3.0. SHELL stands for the shell and its
 /// options.
 constexpr const char* kHasLockForm =
-    R"sh(#!/usr/bin/env -S HAS_LOCK=1 redlock-run -E 1 import -- SHELL
+    R"sh(#!/usr/bin/env -S HAS_LOCK=1 redlock-run -E 1 import-lock -- SHELL
 [ "${HAS_LOCK-}" ] || { echo "execute this script directly" >&2; return 64 2> /dev/null || exit 64; }
 unset HAS_LOCK
 )sh";
@@ -193,7 +193,7 @@ if [ -z "${UNDER_LOCK-}" ]; then
   [ -z "${UNDER_LOCK+set}" ] && sed -n '1{/^#!/!q;};2p' "$0" | grep -q UNDER_LOCK ||
     { echo "$0: the lock must start on line 2 of an executed #! script" >&2; exit 64; }
   shell=$(tr '\0' '\n' < /proc/$$/cmdline | me=$0 awk '$0 == ENVIRON["me"] { end = 1 } !end')
-  exec env UNDER_LOCK=1 redlock-run -E 1 import -- $shell "$0" "$@"
+  exec env UNDER_LOCK=1 redlock-run -E 1 import-lock -- $shell "$0" "$@"
 fi
 unset UNDER_LOCK; UNDER_LOCK=
 )sh";
