@@ -166,13 +166,23 @@ TEST_CASE("Kubernetes: the CronJob's schedule and zone match, and the zone needs
   CHECK_EXIT(pod.env("CRON_TZ", "CET-1CEST,M3.5.0,M10.5.0/3").run(), exit_with(0));
 }
 
-TEST_CASE("Kubernetes: the job of the CronJob can lock too") {
+TEST_CASE(
+    "Kubernetes: the CronJob accepts the documented grace periods, and its job can lock too") {
   SKIP_UNLESS(is_privileged());
   Sandbox sandbox(kGroupMember);
   sandbox.remove("/etc/redlock-run.conf");
   sandbox.install_stub("/srv/report.real");
   sandbox.write("/srv/report", recipe("Locking a whole script", "redlock-run "), 0755);
-  CHECK_EXIT(pod_container(sandbox, cron_job_manifest()).run(), exit_with(0));
+  const auto with_options = [&sandbox](const std::string& options) {
+    const std::string last = R"("-w", "2h")";
+    return pod_container(sandbox, replace_all(cron_job_manifest(), last, last + ", " + options))
+        .run();
+  };
+  const std::string longer = R"("-k", "25s", "--ttl", "90s")";
+  CHECK(contains(source_text(kRecipesPage), longer));
+  CHECK_EXIT(with_options(R"("-k", "16s")"), exit_with(78));
+  CHECK_EXIT(with_options(R"("-k", "15s")"), exit_with(0));
+  CHECK_EXIT(with_options(longer), exit_with(0));
   CHECK(sandbox.ran() == "import-lock: report.real\n");
 }
 
