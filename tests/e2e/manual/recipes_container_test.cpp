@@ -3,6 +3,7 @@
 #include <doctest/doctest.h>
 #include <signal.h>
 
+#include <algorithm>
 #include <array>
 #include <map>
 #include <string>
@@ -104,6 +105,13 @@ TEST_CASE("container: the probe passes on a standby, and checks the application 
   leader.run_until([&] { return !sandbox.ran().empty(); });
   Run standby = container.start();
   standby.run_until([&] { return sandbox.server().exists("{lock:consumer}:waiters"); });
+  // pidof reads the guard's command line, which is replaced only shortly after COMMAND's start.
+  leader.run_until([&] {
+    return std::ranges::any_of(descendants_of(leader.pid()), [](pid_t pid) {
+      return proc_file(pid, "cmdline").starts_with("redlock-guard");
+    });
+  });
+
   CHECK_EXIT(probe(leader), exit_with(7));
   CHECK_EXIT(probe(standby), exit_with(0));
 
