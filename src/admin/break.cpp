@@ -39,9 +39,11 @@ class BreakQuery : public client::Pipeline {
     for (const job::Problem& problem : job.lock_problems) {
       if (problem.server_index == index) failure = problem.failure;
     }
+
     for (const job::Lock& lock : job.locks) {
       const std::optional<store::LockStatus>& status = lock.servers[index].status;
       if (!lock.holder || !status || (!status->exists && status->pause)) continue;
+
       // Also sends the script to a server without the key, which may have got it during the prompt.
       const std::string& token = status->exists ? status->holder : lock.holder->holder;
       const auto slot = lock.slot > 0 ? std::optional<std::size_t>(lock.slot - 1) : std::nullopt;
@@ -68,6 +70,7 @@ class BreakQuery : public client::Pipeline {
     const std::optional<Code> code = store::scripts::code_of(reply);
     if (!code) failure = redis::classify_unexpected(reply);
     if (code && code != Code::ok && code != Code::not_found) changed.insert(lock.slot);
+
     const std::optional<store::Holder> holder = store::parse_holder(token);
     if (code != Code::ok || !holder || holder->finished) return;
     // Records the break in the histories of both NAME#N and NAME: the key may be a job or a slot.
@@ -95,16 +98,19 @@ job::Answer report_removal(const job::Lock& lock, const std::list<BreakQuery>& q
   const auto may_have_key = [&](const BreakQuery& one) { return one.failure || has_changed(one); };
   const auto blocking = static_cast<std::ptrdiff_t>(job::blocking_count(lock.servers.size()));
   const std::string holder = lock.slot > 0 ? "the holder of " + printable(lock.name) : "the holder";
+
   if (std::ranges::count_if(queries, has_changed) >= blocking) {
     log.error(std::ranges::find_if(queries, has_changed)->server + ": " + holder +
               " has changed; the lock was not broken");
     return job::Answer::no;
   }
+
   for (const BreakQuery& query : queries) {
     if (has_changed(query))
       log.warning(query.server + ": " + holder +
                   " has changed on this server, which keeps its key");
   }
+
   return std::ranges::count_if(queries, may_have_key) < blocking ? job::Answer::yes
                                                                  : job::Answer::unknown;
 }
@@ -117,6 +123,7 @@ int remove_locks(const config::Config& config, client::BatchClient& client, cons
     if (query.history_error.empty()) continue;
     log.error(query.server + ": cannot record the break in the history: " + query.history_error);
   }
+
   std::set<job::Answer> answers;
   std::string broken;
   for (const job::Lock& lock : job.locks) {
@@ -125,10 +132,12 @@ int remove_locks(const config::Config& config, client::BatchClient& client, cons
     if (answer == job::Answer::yes && lock.holder)
       broken += printable(lock.name) + ": lock broken\n";
   }
+
   const bool is_known = !answers.contains(job::Answer::unknown);
   int code = job::report_problems(job::problems_of(queries), job.server_count(), is_known, log);
   if (code != 0) log.error("the lock may still be held; check it with --status");
   if (answers.contains(job::Answer::no)) code = config::kExitHeld;
+
   // Prints that the lock was broken or, after a partial success, which of its slots were.
   if (!config.output.json)
     inspect::print(code == 0 ? printable(job.name) + ": lock broken\n" : broken);
@@ -147,6 +156,7 @@ int break_if_confirmed(const config::Config& config, client::BatchClient& client
     }
     may_be_running = may_be_running || lock.may_have_command();
   }
+
   const char* const question = may_be_running
                                    ? "Break the lock? Its holder stops COMMAND at the next renewal."
                                    : "Break the lock? The next host to start runs the job again.";
@@ -160,13 +170,16 @@ int break_lock(const config::Config& config, client::BatchClient& client, Log& l
   const job::Job job = job::read_job(config, client, {.occurrences = false});
   if (!job::has_quorum(job.lock_problems, job.server_count()))
     return job::report_problems(job.lock_problems, job.server_count(), /*succeeded=*/false, log);
+
   if (!config.output.json) inspect::print(inspect::status_text(job));
   const bool exists = std::ranges::any_of(job.locks, has_holder);
   int code = exists ? break_if_confirmed(config, client, job, log) : 0;
+
   const auto report_remaining = [&](const char* message) {
     log.write(exists ? LogLevel::warning : LogLevel::error, message);
     if (!exists) code = config::kExitHeld;
   };
+
   // Only reports a pause, which may keep other hosts from starting until the holder has stopped.
   if (job.pause)
     report_remaining("--break does not end the pause; use --resume when the job may start again");
@@ -176,6 +189,7 @@ int break_lock(const config::Config& config, client::BatchClient& client, Log& l
   if (!job.has_slots_option() && std::ranges::any_of(job.other_slots, has_holder))
     report_remaining(
         "the slots were not broken; use --break 'NAME#N' for one, or add --slots N for all");
+
   if (config.output.json)
     inspect::print_json(inspect::status_json(job).flag("taken_away", exists && code == 0));
   return code;

@@ -18,8 +18,10 @@ int confirm(const config::Config& config, const std::string& action, const std::
     log.error("stdin is not a terminal: use --yes to " + action);
     return config::kExitUsage;
   }
+
   std::fflush(stdout);
   std::fputs((question + " [y/N] ").c_str(), stderr);
+
   std::array<char, 8> line{};
   if (std::fgets(line.data(), line.size(), stdin) == nullptr) return config::kExitHeld;
   std::string_view text = line.data();

@@ -44,6 +44,7 @@ class ForgetUpdate : public WritePipeline {
       fence = std::max(fence, status.fence);
       if (status.exists) update(store::delete_command(lock->key, status.holder));
     }
+
     forget_archives(job.key);
     forget_history(store::history_key(job.key, store::HistoryKey::standard), fence);
     forget_history(store::history_key(job.key, store::HistoryKey::tagged), 0);
@@ -77,11 +78,13 @@ int check_forgettable(const job::Job& job, Log& log) {
     log.error("NAME is one slot of a job; omit the slot number to forget the whole job");
     return config::kExitUsage;
   }
+
   const std::vector<const job::Lock*> locks = job.all_locks();
   if (std::ranges::any_of(locks, &job::Lock::may_have_command)) {
     log.error("the lock is held, so nothing was deleted; retry when the job has ended");
     return config::kExitHeld;
   }
+
   const bool is_retained = std::ranges::any_of(locks, &job::Lock::is_taken);
   if (job.lock().has_queue() && (job.pause || is_retained)) {
     log.error(std::string("runs are waiting and would start without the ") +
@@ -98,6 +101,7 @@ int report_forget_errors(const std::list<ForgetUpdate>& updates, Log& log) {
     log.error(update.server + ": the job has just started");
     code = config::kExitHeld;
   }
+
   if (code != 0) log.error("some of the job's data may have been deleted; repeat --forget");
   return code;
 }
@@ -110,6 +114,7 @@ int forget_job(const config::Config& config, client::BatchClient& client, Log& l
     inspect::print(inspect::status_text(job));
     inspect::print_line(job.name, inspect::last_run_text(job));
   }
+
   int code = check_forgettable(job, log);
   if (code == 0) {
     code = confirm(config, "forget the job",
@@ -122,6 +127,7 @@ int forget_job(const config::Config& config, client::BatchClient& client, Log& l
     job = job::read_job(config, client);
     code = check_forgettable(job, log);
   }
+
   const std::vector<job::Run>& runs = job.history.runs;
   bool forgotten = false;
   if (code == 0) {
@@ -130,11 +136,13 @@ int forget_job(const config::Config& config, client::BatchClient& client, Log& l
     forgotten = code == 0 && (!runs.empty() || job.pause ||
                               std::ranges::any_of(updates, &ForgetUpdate::had_record));
   }
+
   if (forgotten && !runs.empty() && runs.front().state == store::RunState::broken)
     log.warning("if the run whose lock was broken is still active, the job reappears when it ends");
   if (forgotten && job.pause && !is_own_pause(*job.pause))
     log.error("this ends an earlier pause: " + report::pause_text(*job.pause));
   if (code == 0 && !forgotten) report_unknown_name(job, log);
+
   if (config.output.json) {
     inspect::print_json(inspect::job_json(job.name, job.key).flag("forgotten", forgotten));
   } else if (code == 0) {

@@ -42,9 +42,11 @@ class StartsReader : public client::Pipeline {
       const bool denied = redis::is_key_denied(reply.text);
       if (is_archive) is_archive_denied = denied;
       if (failure || is_archive_denied) return;
+
       const store::OccurrenceRecord record = store::parse_record(reply, key, id);
       failure = record.error;
       if (failure && denied) failure->reason += "; see PERMISSIONS in redlock-run-servers(7)";
+
       const auto found = std::ranges::find(record.occurrences, id, &store::StoredOccurrence::id);
       if (found != record.occurrences.end()) (is_archive ? archived : recorded) = found->starts;
     });
@@ -86,12 +88,14 @@ struct ForgetTarget {
 ForgetTarget read_stored_occurrence(const config::Config& config, client::BatchClient& client) {
   const auto readers = client.query<StartsReader>(client::Scope::one, config.lock);
   ForgetTarget stored{.job = job::read_job(config, client)};
+
   // Adds the records before the archives, whose starts lack the details.
   for (const StartsReader& reader : readers) stored.add(reader.recorded);
   for (const StartsReader& reader : readers) {
     stored.add(reader.archived);
     stored.is_archive_denied = stored.is_archive_denied || reader.is_archive_denied;
   }
+
   job::Problems& problems = stored.job.problems;
   for (const job::Problem& problem : job::problems_of(readers)) {
     if (std::ranges::count(problems, problem.server_index, &job::Problem::server_index) == 0)
@@ -110,6 +114,7 @@ class CancelUpdate : public WritePipeline {
       cancel_starts();
       return;
     }
+
     // Deletes the retained lock first. After the starts are cancelled, a repeated --forget could no
     // longer tell that it belongs to this occurrence.
     update(store::delete_command(config.lock.key, lock.status.value().holder),
@@ -130,6 +135,7 @@ class CancelUpdate : public WritePipeline {
       if (is_archive) start.token = store::without_note(start.token);
       text += '\t' + store::format_start(start);
     }
+
     update(
         redis::eval_command(store::scripts::kCancelStarts, {key},
                             {store::encode_occurrence(config().lock.occurrence.id), text}),
@@ -150,6 +156,7 @@ std::string unknown_occurrence_text(const config::OccurrenceConfig& occurrence,
   if (stored.is_archive_denied) text += " outside the archives, which the ACL denies";
   text += occurrence.details.schedule.empty() ? "; check NAME and the ID"
                                               : "; check NAME, the schedule and the time zone";
+
   for (const job::Run& run : stored.job.history.runs) {
     if (run.occurrence.empty()) continue;
     return fmt::format("{} (the job last ran for '{}')", text,
@@ -165,6 +172,7 @@ int check_cancellable(const config::Config& config, const ForgetTarget& stored, 
     log.error("nothing was changed, because --forget must be able to read every server");
     return code;
   }
+
   if (!stored.is_known) {
     log.error(unknown_occurrence_text(config.lock.occurrence, stored));
     return kExitUnknownOccurrence;
@@ -191,6 +199,7 @@ void warn_about_broken_start(const ForgetTarget& stored, Log& log) {
   };
   const auto broken = std::ranges::find_if(stored.starts, is_broken);
   if (broken == stored.starts.end()) return;
+
   log.warning(fmt::format(
       "the run whose lock was broken, started {}, may still be active; make sure that it has ended "
       "before the occurrence runs again",
@@ -216,6 +225,7 @@ int forget_occurrence(const config::Config& config, client::BatchClient& client,
     if (stored.job.occurrence && !stored.starts.empty())
       inspect::print_line(stored.job.name, inspect::occurrence_text(*stored.job.occurrence));
   }
+
   int code = check_cancellable(config, stored, log);
   if (code == 0 && !stored.starts.empty()) {
     warn_about_broken_start(stored, log);
@@ -229,11 +239,13 @@ int forget_occurrence(const config::Config& config, client::BatchClient& client,
       code = check_cancellable(config, stored, log);
     }
   }
+
   bool forgotten = false;
   if (code == 0 && !stored.starts.empty()) {
     code = cancel_on_servers(config, client, stored, log);
     forgotten = code == 0;
   }
+
   if (config.output.json) {
     JsonObject object = inspect::job_json(stored.job.name, stored.job.key);
     object.text("occurrence", config.lock.occurrence.id).flag("forgotten", forgotten);
@@ -242,6 +254,7 @@ int forget_occurrence(const config::Config& config, client::BatchClient& client,
     inspect::print_line(stored.job.name, name + (forgotten ? " forgotten; it can run again"
                                                            : " can already run again"));
   }
+
   if (code != 0) return code;
   if (stored.job.pause) {
     log.warning("the job is still paused; use --resume");

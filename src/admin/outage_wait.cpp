@@ -43,6 +43,7 @@ bool OutageWait::before_voting_again(const std::vector<client::NoticeVote>& vote
 bool OutageWait::sleep() {
   const TimePoint now = os::boot_now();
   if (now >= deadline_) return false;
+
   const Duration delay =
       std::min(std::clamp((now - started_) / 4, kMinRetryDelay, kMaxRetryDelay), deadline_ - now);
   std::this_thread::sleep_for(std::chrono::nanoseconds(delay.ns()));

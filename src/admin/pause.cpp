@@ -35,6 +35,7 @@ void warn_about_running_job(const config::Config& config, client::BatchClient& c
   const job::RunHistory history = job::read_job(config, client).history;
   if (!history.is_complete)
     return log.warning("cannot determine whether the job is still running; see --status");
+
   for (const job::Run& run : history.runs) {
     if (!run.is_running()) continue;
     log.warning(fmt::format("still running on {} (pid {}); the pause does not stop that run",
@@ -51,6 +52,7 @@ void report_pause(const config::Config& config, const job::Job& job, const Pause
   } else if (log.is_enabled(LogLevel::warning)) {
     inspect::print_line(job.name, report::pause_text(pause));
   }
+
   report_unknown_name(job, log, ", but a new one would be paused");
   if (!target.missed) return;
   const std::string last_run = inspect::last_run_text(job);
@@ -68,6 +70,7 @@ int report_resume(const config::Config& config, const job::Job& job, const Pause
         "a server that still has the pause does not count in the quorum; repeat --resume when all "
         "servers are available");
   if (!result.is_changed && job.is_slot) return reject_slot_name(log);
+
   if (config.output.json) {
     inspect::print_json(inspect::job_json(job.name, job.key).flag("resumed", result.is_changed));
   } else if (log.is_enabled(LogLevel::warning)) {
@@ -80,10 +83,12 @@ int report_resume(const config::Config& config, const job::Job& job, const Pause
 int change_pause_by_name(const config::Config& config, client::BatchClient& client,
                          const job::Job& job, const PauseChange& change, Log& log) {
   if (!change.resumes && job.is_slot) return reject_slot_name(log);
+
   const std::vector<PauseTarget> targets{PauseTarget(config, job, change)};
   job::Problems problems;
   const std::vector<PauseResult> results = update_pauses(config, client, change, targets, problems);
   report_side_effects(change, targets, results, log);
+
   const int code =
       job::report_problems(problems, config.servers.urls.size(), results[0].is_confirmed, log);
   if (code != 0) {
@@ -92,6 +97,7 @@ int change_pause_by_name(const config::Config& config, client::BatchClient& clie
                                "--pause, or use --resume to undo it");
     return code;
   }
+
   if (change.resumes) return report_resume(config, job, results[0], log);
   report_pause(config, job, targets[0], change, log);
   if (log.is_enabled(LogLevel::warning)) warn_about_running_job(config, client, log);
@@ -128,22 +134,26 @@ int change_pause(const config::Config& config, client::BatchClient& client, Log&
   change.origin = own_origin(config.lock.note.value_or(""));
   change.remaining = config.inspect.pause;
   change.resumes = config.action == config::Action::resume;
+
   // A pause applies to all slots, whatever --slots says.
   config::Config resolved = config;
   resolved.lock.slot_keys.clear();
   const job::Job literal = job::read_job(resolved, client, {.waiters = false});
   if (operand.find_first_of("*?") == std::string::npos)
     return change_pause_by_name(config, client, literal, change, log);
+
   // Treats the operand as a name if a job has run under it, since version 1.0.0 allows * and ?.
   if (has_ever_run(literal) || literal.has_unlisted_token) {
     log.warning("a job has this name, so it is not used as a pattern");
     return change_pause_by_name(config, client, literal, change, log);
   }
+
   const std::optional<std::string> name = escaped_name(operand);
   if (!name || (change.resumes && !literal.pause_spread.with.empty())) {
     resolved.inspect.glob = change.glob = operand;
     return change_matching_pauses(resolved, client, literal, change, log);
   }
+
   resolved.lock.name = LockName(*name);
   const Result<LockKey> key = store::make_lock_key(config.lock.prefix, resolved.lock.name);
   if (!key) {
@@ -152,6 +162,7 @@ int change_pause(const config::Config& config, client::BatchClient& client, Log&
   }
   resolved.lock.key =
       config.servers.has_cluster() ? store::key_in_cluster(key.value()) : key.value();
+
   const job::Job escaped = job::read_job(resolved, client, {.waiters = false});
   return change_pause_by_name(resolved, client, escaped, change, log);
 }

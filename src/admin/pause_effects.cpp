@@ -43,6 +43,7 @@ void report_removed_pauses(const PauseChange& change, const std::vector<PauseTar
         removed.names.push_back(targets[i].name);
     }
   }
+
   for (const auto& [origin, removed] : by_origin) {
     const store::GlobPause& pause = *removed.pause;
     const char* const replaces = pause.remaining > change.remaining ? "shortens" : "replaces";
@@ -65,6 +66,7 @@ bool is_own_pause(const store::Pause& pause) {
 void report_side_effects(const PauseChange& change, const std::vector<PauseTarget>& targets,
                          const std::vector<PauseResult>& results, Log& log) {
   report_removed_pauses(change, targets, results, log);
+
   for (std::size_t i = 0; i < targets.size(); ++i) {
     const std::optional<job::MissedTimes>& skipped = targets[i].skipped;
     if (!skipped || !results[i].is_confirmed || results[i].pause) continue;

@@ -41,11 +41,13 @@ PauseSelection select_jobs(const config::Config& config, client::BatchClient& cl
         if (job.name != literal.name && is_pausable(job)) targets.emplace_back(config, job, change);
         return true;
       });
+
   // --resume also ends a pause that version 1.0.0 has stored with the glob as its name.
   if (change.resumes && !literal.pause_spread.with.empty()) {
     targets.emplace(std::ranges::lower_bound(targets, literal.name, {}, &PauseTarget::name), config,
                     literal, change);
   }
+
   // Marks the listing incomplete if a job named like the glob was unreadable but not denied.
   if (!literal.is_complete() && !std::ranges::all_of(literal.problems, &job::Problem::is_denial)) {
     job::add_new_problems(selection.listing.problems, literal.problems);
@@ -63,6 +65,7 @@ bool has_taken_effect(const config::Config& config, const PauseResult& result) {
 std::string pause_result_text(const config::Config& config, const PauseResult& result) {
   if (!result.is_confirmed) return "not confirmed";
   if (!result.pause) return "resumed";
+
   std::string text = report::pause_text(*result.pause);
   if (has_taken_effect(config, result)) return text;
   const std::string& glob = result.pause->glob;
@@ -98,6 +101,7 @@ bool print_pause_results(const config::Config& config, const std::vector<PauseTa
       inspect::print_line(targets[i].name, pause_result_text(config, result));
     }
   }
+
   if (config.output.json) array.finish();
   return has_any;
 }
@@ -115,6 +119,7 @@ void warn_about_running_jobs(const config::Config& config, client::BatchClient& 
     }
     return job.history.is_complete;
   };
+
   if (!job::find_jobs(config, client, kPausePlan, silent, warn).is_complete)
     log.warning("cannot determine for all jobs whether they are still running; see --list");
 }
@@ -127,8 +132,10 @@ int report_pause_failures(const config::Config& config, const PauseSelection& se
   for (std::size_t i = 0; i < results.size(); ++i) {
     if (!results[i].is_confirmed) unconfirmed.push_back(selection.targets[i].name);
   }
+
   const int code = job::report_problems(listing.problems, config.servers.urls.size(),
                                         listing.is_complete && unconfirmed.empty(), log);
+
   const char* const consequence =
       config.action == config::Action::resume
           ? "may still be paused; repeat --resume"
@@ -158,11 +165,13 @@ int change_matching_pauses(const config::Config& config, client::BatchClient& cl
   const std::vector<PauseTarget>& targets = selection.targets;
   const std::vector<PauseResult> results =
       update_pauses(config, client, change, targets, selection.listing.problems);
+
   const bool has_output = print_pause_results(config, targets, results, log);
   report_side_effects(change, targets, results, log);
   if (!change.resumes && log.is_enabled(LogLevel::warning) &&
       std::ranges::any_of(results, &PauseResult::is_confirmed))
     warn_about_running_jobs(config, client, log);
+
   if (const int code = report_pause_failures(config, selection, results, log); code != 0)
     return code;
   if (targets.empty()) {

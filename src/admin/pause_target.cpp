@@ -35,9 +35,11 @@ PauseTarget::PauseTarget(const config::Config& config, const job::Job& job,
     if (config.servers.urls[i].kind == redis::Url::Kind::cluster)
       nodes += job.lock().servers[i].name + ' ';
   }
+
   if (!job.has_record || job.is_schedule_unknown) return;
   pause_log = job::relevant_pauses(job);
   if (job::is_behind(job)) missed = job.schedule->due;
+
   // Nothing is acknowledged that --pause does not name, unless no schedule is stored to tell.
   if (is_named && !change.resumes && (missed || !job.schedule))
     acknowledgement = acknowledgement_of(job, change.origin.since);
@@ -46,6 +48,7 @@ PauseTarget::PauseTarget(const config::Config& config, const job::Job& job,
 
 std::vector<redis::Command> PauseTarget::mark_commands(WallTimeMs now, Duration remaining) const {
   if (!pause_log) return {};
+
   const WallTime end =
       remaining.is_infinite() ? kEndOfTime : whole_seconds(now + whole_ms(remaining));
   store::PauseLog updated = *pause_log;
@@ -53,6 +56,7 @@ std::vector<redis::Command> PauseTarget::mark_commands(WallTimeMs now, Duration 
   if (!is_paused) updated.periods.push_back({.begin = updated.time - kStartDelay});
   updated.periods.back().end = end;
   if (updated.periods.size() > kMaxPeriods) updated.periods.erase(updated.periods.begin());
+
   if (!acknowledgement)
     return {store::pause_log_command(key, updated, missed ? *missed - Seconds(1) : end)};
   return {store::pause_log_command(key, updated, end),

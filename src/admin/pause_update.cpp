@@ -39,6 +39,7 @@ class PauseUpdate : public WritePipeline {
       update_pause_key(*page.front(), jobs.front());
       return;
     }
+
     // Reads the server's clock, by which the pauses of globs are compared; ours is the fallback.
     send({"TIME"}, [this, page](const redis::Reply& time) {
       const auto seconds =
@@ -47,6 +48,7 @@ class PauseUpdate : public WritePipeline {
         const int microseconds = parse_integer<int>(time.elements.back().text).value_or(0);
         now_ = from_unix(*seconds) + std::chrono::milliseconds(microseconds / 1000);
       }
+
       for (std::size_t i = 0; i < page.size(); ++i) update_pause_key(*page[i], jobs[i]);
     });
   }
@@ -70,6 +72,7 @@ class PauseUpdate : public WritePipeline {
       if (!job.pause) job.pause = copy.pause;
       if (copy.code == Code::ok) job.code = Code::ok;
       if (job.code != Code::ok) return;
+
       // An error is ignored, because the pause is in effect, and a refused run leaves a mark too.
       const Duration remaining = job.pause ? job.pause->remaining : Duration();
       for (redis::Command& mark : target.mark_commands(os::wall_now_ms(), remaining))
@@ -77,6 +80,7 @@ class PauseUpdate : public WritePipeline {
       // If no pause is left, notifies the waiters. If that fails, they find out by polling.
       if (!job.pause) send(store::notify_command(target.key), [](const redis::Reply&) {});
     };
+
     update(command(target, target.key.get()), job.error, on_reply);
   }
 
@@ -103,10 +107,12 @@ PauseResult merge_updates(const std::list<PauseUpdate>& updates, std::size_t pos
     if (job.pause && !failure) pauses.push_back(*job.pause);
     result.removed.insert(result.removed.end(), job.removed.begin(), job.removed.end());
   }
+
   job::add_new_problems(problems, failed);
   if (!job::has_quorum(failed, updates.size())) return {.removed = result.removed};
   result.is_confirmed = true;
   result.is_partial = !failed.empty();
+
   // The job is paused if enough servers have a pause to prevent a quorum, counting the failed ones.
   const std::size_t needed = job::blocking_count(updates.size());
   if (pauses.size() + failed.size() < needed) return result;
@@ -129,6 +135,7 @@ std::vector<PauseResult> update_pauses(const config::Config& config, client::Bat
     if (pages.empty() || pages.back().size() == kPausesPerPage) pages.emplace_back();
     pages.back().push_back(&target);
   }
+
   std::vector<PauseResult> results(targets.size());
   std::vector<TimePoint> updated_at(targets.size());
   for (const auto& [nodes, pages] : pages_by_node) {
@@ -141,6 +148,7 @@ std::vector<PauseResult> update_pauses(const config::Config& config, client::Bat
       }
     }
   }
+
   const TimePoint now = os::boot_now();
   for (std::size_t i = 0; i < results.size(); ++i) {
     std::optional<store::GlobPause>& pause = results[i].pause;

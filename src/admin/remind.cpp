@@ -45,11 +45,13 @@ std::vector<client::NoticeVote> vote(const config::Config& config, client::Batch
                                      OutageWait& wait, const std::vector<inspect::Alert*>& alerts,
                                      const std::set<std::size_t>& failing) {
   if (alerts.empty()) return {};
+
   const std::string check = check_id(config);
   const WallTime now = os::wall_now();
   const Seconds interval = std::min(whole_seconds(*config.inspect.remind), kForever);
   const Seconds quiet = interval - std::min(interval / 100, kStartJitter);
   const std::string run = os::random_id();
+
   std::vector<store::NoticeRequest> requests;
   for (const inspect::Alert* const alert : alerts) {
     const std::uint64_t cause = store::stable_hash(check + ' ' + alert->topic);
@@ -59,12 +61,14 @@ std::vector<client::NoticeVote> vote(const config::Config& config, client::Batch
          .candidate = {now + (alert->topic == inspect::kFirstCheck ? kForever : quiet), run},
          .since = alert->since.value_or(kEpoch)});
   }
+
   const auto send = [&] {
     return client::vote_on_notices(client, requests, config.servers.urls.size(), failing);
   };
   std::vector<client::NoticeVote> votes = send();
   // The same requests can be repeated: a server that has taken the candidate names it again.
   while (wait.before_voting_again(votes)) votes = send();
+
   for (std::size_t i = 0; i < votes.size(); ++i) alerts[i]->is_repeat = !votes[i].is_reporter;
   return votes;
 }
@@ -75,6 +79,7 @@ void store_first_check(const config::Config& config, client::BatchClient& client
                        std::vector<inspect::Alert>& alerts, std::set<std::size_t>& failing) {
   const auto first = std::ranges::find(alerts, inspect::kFirstCheck, &inspect::Alert::topic);
   if (first == alerts.end()) return;
+
   const client::NoticeVote result = vote(config, client, wait, {&*first}, failing).front();
   if (!result.is_stored) {
     first->text = fmt::format(
@@ -83,6 +88,7 @@ void store_first_check(const config::Config& config, client::BatchClient& client
         result.errors.rbegin()->second);
     return;
   }
+
   if (first->is_repeat) alerts.erase(first);
   for (const auto& [index, error] : result.errors) {
     if (failing.insert(index).second)
@@ -95,6 +101,7 @@ void filter_alerts(const config::Config& config, client::BatchClient& client, Ou
   std::set<std::size_t> failing;
   for (const job::Problem& problem : problems) failing.insert(problem.server_index);
   store_first_check(config, client, wait, alerts, failing);
+
   std::vector<inspect::Alert*> others;
   for (inspect::Alert& alert : alerts) {
     if (!alert.topic.empty() && alert.topic != inspect::kFirstCheck) others.push_back(&alert);

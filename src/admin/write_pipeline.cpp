@@ -18,6 +18,7 @@ void WritePipeline::update(redis::Command script, std::optional<redis::Failure>&
       if (is_denied) error->reason += "; see PERMISSIONS in redlock-run-servers(7)";
       return;
     }
+
     needs_wait_ = config_.servers.wait_replicas > 0;
     on_reply(reply);
   });
@@ -34,6 +35,7 @@ void WritePipeline::update(redis::Command script, OnCode on_code, Access access)
 /// so the script must have found the right node first.
 void WritePipeline::finish_batch() {
   if (!std::exchange(needs_wait_, false)) return;
+
   const std::int64_t replicas = config_.servers.wait_replicas;
   const Duration timeout = config_.lock.timing.connect_limit() / 2;
   send({"WAIT", std::to_string(replicas), std::to_string(timeout.ms() + 1)},

@@ -35,8 +35,10 @@ class HistoryOutput {
     const bool exists = job.last_run() != nullptr || job.schedule || job.pause;
     if (metrics_ && exists) metrics_->add(job);
     if (check_) check_->add_reminders(job);
+
     const bool is_listed = check_ ? check_->applies_to(job) : exists || !job.history.is_complete;
     if (is_listed || !is_listing()) show(job, may_miss_jobs);
+
     if (metrics_ && !check_schedule_for_export(job)) return false;
     // Accepts an unknown pause in a check: --within does not use it, and --overdue reports it.
     return job.history.is_complete && ((check_ && !metrics_) || !job.is_pause_unknown);
@@ -47,10 +49,12 @@ class HistoryOutput {
     for (const std::function<void()>& step : deferred_) step();
     if (config_.output.json && is_listing()) array_.finish();
     print(columns_ ? overview_.text(*columns_, report::use_colours()) : table_.take_text());
+
     problems.insert(problems.end(), record_problems_.begin(), record_problems_.end());
     const int code = check_ ? check_->finish(problems, is_complete, filter, log_)
                             : report_result(config_, problems, is_complete, log_);
     const int export_code = metrics_ ? metrics_->finish(problems, is_complete, log_) : 0;
+
     if (code != 0) return code;
     if (!check_ && !has_runs_ && !config_.output.json) {
       const std::string& glob = config_.inspect.glob;
@@ -74,11 +78,14 @@ class HistoryOutput {
     if (job.record_problem && (!config_.inspect.overdue || !job.is_schedule_unknown))
       output([this, job] { warn_about_record(job, log_); });
     if (check_) check_->add(job);
+
     if (config_.output.json) return show_json(job, job.history.is_complete && !may_miss_jobs);
     // A check or an export prints no table, because cron would mail it.
     if (check_ || metrics_) return;
+
     if (!is_listing()) return print(runs_text(job));
     columns_ ? overview_.add(job) : table_.add(job);
+
     if (!job.schedule) return;
     for (const std::string& text : {job.schedule->problem, alternation_text(job)}) {
       if (!text.empty()) log_.warning(printable(job.name) + ": " + text);
@@ -141,6 +148,7 @@ int show_history(const config::Config& config, client::BatchClient& client, Log&
         "--within exceeds the 90 days for which a history is kept after the last run; a job that "
         "has not run for longer has no recorded success, and matches no pattern");
   }
+
   for (;;) {
     HistoryOutput output(config, log);
     const job::ListingResult read = read_jobs(config, client, log, output);

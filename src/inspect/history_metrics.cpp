@@ -84,6 +84,7 @@ void HistoryMetrics::add(const job::Job& job) {
 
 int HistoryMetrics::finish(const job::Problems& problems, bool is_complete, Log& log) {
   add_servers(problems);
+
   const WallTime now = os::wall_now();
   const std::optional<Error> error = report::replace_file(
       config_.inspect.metrics_file, report::WriteMode::shared,
@@ -114,11 +115,13 @@ std::string HistoryMetrics::text(std::string_view before, WallTime now, bool is_
   };
   const bool keeps_jobs =
       !is_complete && std::ranges::any_of(split_words(before, "\n"), is_own_export);
+
   Series series = is_complete ? series_ : Series{{kServerMetric, series_.at(kServerMetric)}};
   const std::string labels = glob_label_.empty() ? "" : '{' + glob_label_ + '}';
   if (!keeps_jobs)
     series[kExportMetric] =
         fmt::format("{}{} {}\n", kExportMetric, labels, is_complete ? to_unix(now) : 0);
+
   std::string text;
   for (const std::string_view line : split_words(before, "\n")) {
     const auto* const gauge = std::ranges::find(kGauges, report::metric_name(line), &Gauge::name);
@@ -129,6 +132,7 @@ std::string HistoryMetrics::text(std::string_view before, WallTime now, bool is_
       if (is_kept || glob_label_of(line) != glob_label_) series[gauge->name].append(line) += '\n';
     }
   }
+
   // Writes the series grouped by metric, as the file format requires.
   for (const auto& [name, help] : kGauges) {
     if (series.contains(name))

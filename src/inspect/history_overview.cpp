@@ -42,6 +42,7 @@ std::optional<report::Severity> severity_of(job::JobState state) {
 std::string shortened_host(std::string host, std::size_t width) {
   if (report::display_width(host) > width) host = host.substr(0, host.find('.', 1));
   if (report::display_width(host) <= width) return host;
+
   constexpr std::string_view kEllipsis = "...";
   while (report::display_width(host) + kEllipsis.size() > width)
     host.erase(0, std::max<std::size_t>(first_character(host).bytes, 1));
@@ -55,22 +56,26 @@ void Overview::add(const job::Job& job) {
   std::vector<std::string> cells(kColumnCount, "-");
   cells[kName] = printable(job.name);
   cells[kState] = job::name_of(state);
+
   if (const job::Run* const run = job.last_run()) {
     cells[kLastRun] = rough_duration(run->start_age()) + " ago";
     if (run->took) cells[kTook] = rough_duration(*run->took);
     if (run->is_running() && state != job::JobState::running) cells[kTook] = "running";
     if (!run->origin.host.empty()) cells[kHost] = run->origin.host;
   }
+
   if (job.schedule && job.schedule->next) {
     cells[kNext] = "in " + rough_duration(to_duration(*job.schedule->next - job.now));
   } else if (job.is_schedule_unknown || (job.schedule && !job.schedule->problem.empty())) {
     cells[kNext] = "?";
   }
+
   rows_.push_back({state, std::move(cells)});
 }
 
 std::string Overview::text(std::size_t columns, bool is_coloured) const {
   if (rows_.empty()) return "";
+
   const Row headings{job::JobState::ok, {"NAME", "STATE", "LAST RUN", "TOOK", "NEXT", "HOST"}};
   Widths widths{};
   const auto widen = [&widths](const Row& row) {
@@ -102,6 +107,7 @@ std::string Overview::text(std::size_t columns, bool is_coloured) const {
     }
     text += shortened_host(row.cells[kHost], room - widths[kName]) + '\n';
   };
+
   add_row(headings);
   std::ranges::for_each(rows_, add_row);
   return text;

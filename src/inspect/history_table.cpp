@@ -37,12 +37,14 @@ Row cells_of(const job::Job& job) {
   const job::RunHistory& history = job.history;
   Row row{"-", "-", "-", "", history.is_complete ? "no runs recorded" : "unknown"};
   if (job.last_run() != nullptr) row = cells_of(*job.last_run());
+
   if (!history.is_complete) row.back() += " (incomplete)";
   if (job.pause) row.back() += "; " + report::pause_text(*job.pause);
   const job::Answer overdue = job::is_overdue(job, job::kDefaultTolerance);
   if (overdue == job::Answer::yes) row.back() += "; " + overdue_text(job);
   if (overdue == job::Answer::unknown && job.schedule && history.is_complete)
     row.back() += "; due time unknown";
+
   row.insert(row.begin(), printable(job.name));
   row.shrink_to_fit();
   return row;
@@ -61,11 +63,13 @@ std::string runs_text(const job::Job& job) {
   }
   for (; skipped != history.skipped.end(); ++skipped) table.add(cells_of(*skipped));
   std::string text = table.take_text();
+
   if (job.schedule && job.schedule->unlisted_run) text += last_run_text(job) + '\n';
   if (history.success_age && std::ranges::none_of(history.runs, &job::Run::is_success))
     text += fmt::format("last success {} ago\n", format_duration(*history.success_age));
   if (history.last_failure && history.find(history.last_failure->id) == nullptr)
     text += last_failure_text(job) + '\n';
+
   for (const std::string& line : schedule_lines(job, store::kMaxHistoryEntries))
     text += line + '\n';
   return job.pause ? text + report::pause_text(*job.pause) + '\n' : text;

@@ -25,6 +25,7 @@ void add_holder(JsonObject& object, const job::Job& job, const store::LockStatus
     if (!holder->user.empty()) members.text("user", holder->user).text("note", holder->note);
     who = members.done();
   }
+
   const bool ends = !status.remaining.is_infinite();
   object.json("holder", who)
       .number("ends_in_ms", ends ? std::optional(status.remaining.ms()) : std::nullopt)
@@ -100,8 +101,10 @@ JsonObject status_json(const job::Job& job) {
     summary.key = job.key;
     object = lock_json_with_servers(job, summary);
   }
+
   const auto slot_json = [&job](auto* slot) { return lock_json_with_servers(job, *slot).done(); };
   if (!slots.empty()) object.json("slots", json_array(slots, slot_json));
+
   add_pause(object, job);
   if (job.pause_spread.is_partial())
     object.text("partial_pause", partial_pause_text(job.pause_spread));
@@ -113,6 +116,7 @@ std::string run_json(const job::Run& run) {
   const auto value_if = [&run](bool matters) {
     return matters ? std::optional<std::int64_t>(run.value.value_or(0)) : std::nullopt;
   };
+
   JsonObject object;
   object.text("started", report::utc_time(run.started));
   if (run.origin.host.empty()) {
@@ -120,10 +124,12 @@ std::string run_json(const job::Run& run) {
   } else {
     object.text("host", run.origin.host).number("pid", run.origin.pid);
   }
+
   if (run.slot > 0) object.number("slot", run.slot);
   if (!run.occurrence.empty()) object.text("occurrence", run.occurrence);
   if (run.forwarded_signal != 0) object.number("forwarded_signal", run.forwarded_signal);
   if (run.broken_by) object.text("broken_by", run.broken_by->empty() ? "unknown" : *run.broken_by);
+
   return object.number("took_ms", run.took ? std::optional(run.took->ms()) : std::nullopt)
       .text("outcome", run.state_name())
       .number("exit_status", value_if(run.state == success || run.state == failure))
@@ -142,6 +148,7 @@ void add_job_state(JsonObject& object, const job::Job& job, Duration tolerance) 
   const bool is_due_known = job.schedule && schedule.due == schedule.latest_due &&
                             job.history.is_complete && !job.is_schedule_unknown;
   const std::optional<job::Run>& failure = job.history.last_failure;
+
   object.text("job_state", job::name_of(job::state_of(job, tolerance)))
       .json("schedule", text_or_null(schedule.expression))
       .json("time_zone", text_or_null(schedule.zone))
@@ -152,6 +159,7 @@ void add_job_state(JsonObject& object, const job::Job& job, Duration tolerance) 
   } else {
     object.flag("overdue", overdue == job::Answer::yes);
   }
+
   object.json("last_failure", failure ? run_json(*failure) : "null");
   const std::string problem = schedule.problem.empty() ? alternation_text(job) : schedule.problem;
   if (!problem.empty()) object.text("schedule_problem", problem);
@@ -162,6 +170,7 @@ void add_missed_times(JsonObject& object, const job::Job& job, Duration toleranc
   std::vector<job::MissedTimes> paused;
   for (const job::MissedTimes& gap : job::missed_times(job, tolerance))
     (gap.is_paused ? paused : missed).push_back(gap);
+
   if (!missed.empty()) object.json("missed", json_array(missed, gap_json));
   if (!paused.empty()) object.json("skipped_by_pause", json_array(paused, gap_json));
 }
@@ -173,6 +182,7 @@ JsonObject history_json(const job::Job& job, Duration tolerance, bool is_complet
   object.json("runs", json_array(history.runs, run_json));
   if (!history.skipped.empty()) object.json("skipped", json_array(history.skipped, notice_json));
   if (job.record_problem) object.text("occurrence_problem", job.record_problem->text());
+
   add_pause(object, job);
   add_job_state(object, job, tolerance);
   if (!is_complete) object.flag("incomplete", true);

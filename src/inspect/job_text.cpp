@@ -63,6 +63,7 @@ std::string slots_text(const job::Job& job, const std::vector<const job::Lock*>&
     rows.push_back(
         {printable(slot->name), job.is_only_paused(*slot) ? "paused" : state_text(job, *slot)});
   }
+
   return (job.has_slots_option() ? fmt::format("{} of {} slots held\n", taken, slots.size())
                                  : fmt::format("{} slot{} held\n", taken, taken == 1 ? "" : "s")) +
          report::format_table(rows, 2);
@@ -75,6 +76,7 @@ std::string attempt_text(const job::OccurrenceStatus& occurrence) {
   if (count <= occurrence.max_starts) text += fmt::format(" of {}", occurrence.max_starts);
   // The number is only a lower bound if the record has dropped older starts.
   if (count > core::kMaxStarts) text += " or later";
+
   text += " started " + report::origin_text(occurrence.starts.front());
   if (occurrence.state == job::OccurrenceStatus::State::running) return text;
   return text + " and " + report::ending_text(occurrence.starts.front());
@@ -92,13 +94,16 @@ std::string status_text(const job::Job& job) {
   const std::string label = printable(job.name) + ": ";
   const job::Lock& lock = job.lock();
   const bool is_unknown = lock.state == job::Lock::State::unknown;
+
   std::string text = job.pause ? label + report::pause_text(*job.pause) + '\n' : "";
   if (job.is_only_paused(lock) && lock.waiting() > 0)
     text += fmt::format("  {} waiting\n", *lock.waiting());
+
   if (const std::vector<const job::Lock*> slots = shown_slots(job); !slots.empty() && !is_unknown) {
     text += label + slots_text(job, slots);
     if (job.has_slots_option() || !lock.is_taken()) return text;
   }
+
   if (!job.is_only_paused(lock)) text += label + state_text(job, lock) + '\n';
   if (lock.state == job::Lock::State::held) {
     if (const std::string details = details_text(job, *lock.holder); !details.empty())
@@ -180,6 +185,7 @@ std::string running_text(const job::Job& job) {
 std::string skip_reason_text(const store::Notice& notice) {
   const std::optional<store::Holder> run = store::parse_holder(notice.detail);
   const std::string host = run ? run->host : "an unknown host";
+
   switch (notice.kind) {
     case store::Notice::Kind::held:
       if (!run) return "lock held by another client";

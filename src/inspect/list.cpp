@@ -23,6 +23,7 @@ void add_lock_rows(SparseTable& table, const job::Job& job) {
   const auto servers = [&job](std::size_t count) {
     return job.server_count() > 1 ? fmt::format("{} of {}", count, job.server_count()) : "";
   };
+
   const job::Lock& lock = job.lock();
   if (const std::optional<store::LockStatus>& status = lock.holder) {
     const std::string left = ends_in_cell(status->remaining);
@@ -37,6 +38,7 @@ void add_lock_rows(SparseTable& table, const job::Job& job) {
                  "-", left, servers(lock.agreeing)});
     }
   }
+
   if (!job.pause) return;
   const store::Holder& origin = job.pause->origin;
   table.add({printable(job.name), origin.host, "paused", report::local_time(origin.since),
@@ -51,6 +53,7 @@ JsonObject list_json(const job::Job& job) {
     for (const char* member : {"holder", "ends_in_ms", "token", "fencing_token", "waiting"})
       object.json(member, "null");
   }
+
   if (!job.lock().occurrence.empty()) object.text("occurrence", job.lock().occurrence);
   if (job.record_problem) object.text("occurrence_problem", job.record_problem->text());
   add_pause(object, job);
@@ -78,14 +81,17 @@ int list_locks(const config::Config& config, client::BatchClient& client, Log& l
     }
     return lock.state != job::Lock::State::unknown && !job.is_pause_unknown;
   };
+
   // Each slot is listed under its own name, whatever --slots says.
   config::Config without_slots = config;
   without_slots.lock.slot_keys.clear();
   const job::ListingResult listing =
       job::find_jobs(without_slots, client, {.history = job::ReadPlan::History::none}, log, show);
+
   if (config.output.json) array.finish();
   const std::string text = table.take_text();
   print(text);
+
   const int code = report_result(config, listing.problems, listing.is_complete, log);
   if (code == 0 && text.empty() && !config.output.json) {
     log.warning(config.inspect.glob == "*"

@@ -67,11 +67,13 @@ void MonitoringCheck::add(const job::Job& job) {
 void MonitoringCheck::add_within(const job::Job& job) {
   const Duration within = *config_.inspect.within;
   const std::string pause = job.pause ? report::pause_text(*job.pause) : "";
+
   const job::Answer succeeded = job.history.has_succeeded(within);
   if (succeeded == job::Answer::yes) {
     const std::string age = format_duration(*job.history.success_age);
     return add_line(job, 0, with_semicolons({"succeeded " + age + " ago", pause}));
   }
+
   const WallTime success = job.last_success().value_or(kEpoch);
   add_line(job, succeeded == job::Answer::no ? kExitCheckFailed : config::kExitUnavailable,
            with_semicolons({no_success_text(job.history, within), running_text(job),
@@ -93,12 +95,14 @@ void MonitoringCheck::add_overdue(const job::Job& job) {
                     "unknown: no run with --schedule is recorded, or only runs of version 1.0.0; "
                     "use --within for this job");
   }
+
   const job::Answer overdue = job::is_overdue(job, *config_.inspect.overdue);
   if (overdue == job::Answer::unknown) {
     const bool is_local = !job.is_pause_unknown && !job.schedule->problem.empty();
     return add_line(job, is_local ? config::kExitConfig : config::kExitUnavailable,
                     with_semicolons({"unknown: " + undecided_text(job), last_run_text(job)}));
   }
+
   const bool is_exact = job.schedule->due == job.schedule->latest_due;
   const std::string due =
       (is_exact ? "due " : "due no earlier than ") + report::local_time(job.schedule->due);
@@ -108,6 +112,7 @@ void MonitoringCheck::add_overdue(const job::Job& job) {
                     with_semicolons({"not overdue", job.pause ? pause : due, running_text(job),
                                      alternation_text(job)}));
   }
+
   // A failure after a success is a new problem, even if it makes the same time due again.
   const WallTime since = std::max(job.schedule->due, job.last_success().value_or(kEpoch));
   add_line(job, kExitCheckFailed,
@@ -120,6 +125,7 @@ void MonitoringCheck::add_line(const job::Job& job, int code, const std::string&
                                std::optional<WallTime> since) {
   if (code_ == 0 || code == kExitCheckFailed) code_ = code;
   if (config_.output.json || (code == 0 && config_.output.log_level == LogLevel::error)) return;
+
   // A line without `since` gets a topic of its own, so that no earlier failure suppresses it.
   alerts_.push_back({.text = printable(job.name) + ": " + text,
                      .topic = code == 0 ? "" : fmt::format("status {} {}", code, since > kEpoch),
@@ -130,6 +136,7 @@ void MonitoringCheck::add_line(const job::Job& job, int code, const std::string&
 
 void MonitoringCheck::add_reminders(const job::Job& job) {
   if (!config_.inspect.remind) return;
+
   const std::string label = config_.lock.name.get().empty() ? printable(job.name) + ": " : "";
   const std::optional<store::Pause>& pause = job.pause;
   if (pause && pause->remaining.is_infinite() && pause->origin.since <= job.now - kForgottenPause) {
@@ -138,6 +145,7 @@ void MonitoringCheck::add_reminders(const job::Job& job) {
                      report::local_time(pause->origin.since), report::pause_text(*pause)),
          "pause", job.key, pause->origin.since});
   }
+
   // Alerts about a second schedule only while it is in use, that is, until it misses a time.
   if (job.schedule && job.schedule->alternative && job.schedule->alternative->next_due > job.now)
     alerts_.push_back({label + alternation_text(job), "schedules", job.key});
@@ -152,12 +160,14 @@ void MonitoringCheck::add_summary(const job::Problems& problems, Log& log) {
     }
     alerts_.push_back(server_alert(config_.servers.urls[problem.server_index], problem.text()));
   }
+
   if (config_.inspect.remind) {
     alerts_.push_back({fmt::format("this check has no earlier state, because it is new or the "
                                    "servers have lost their data; it covers {} job{}",
                                    job_count_, job_count_ == 1 ? "" : "s"),
                        kFirstCheck});
   }
+
   if (job_count_ > 0 || !config_.lock.name.get().empty()) return;
   code_ = kExitCheckFailed;
   if (config_.output.json) return;
@@ -177,6 +187,7 @@ int MonitoringCheck::finish(const job::Problems& problems, bool is_complete,
     alerts_.push_back({kIncompleteResult, "incomplete"});
     code_ = job::exit_status(problems, job::blocking_count(config_.servers.urls.size()));
   }
+
   if (filter) filter(alerts_, problems);
   for (const Alert& alert : alerts_) {
     if (!alert.is_result) {

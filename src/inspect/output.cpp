@@ -38,6 +38,7 @@ void SparseTable::add(std::vector<std::string> cells) {
 
 std::string SparseTable::take_text() {
   if (rows_.size() == 1) return "";
+
   for (std::size_t i = rows_.front().size(); i-- > 0;) {
     const bool unused = std::all_of(rows_.begin() + 1, rows_.end(),
                                     [i](const auto& row) { return row[i].empty(); });
@@ -46,6 +47,7 @@ std::string SparseTable::take_text() {
       if (unused) row.erase(row.begin() + static_cast<std::ptrdiff_t>(i));
     }
   }
+
   return report::format_table(std::exchange(rows_, {}));
 }
 

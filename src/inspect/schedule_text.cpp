@@ -59,14 +59,17 @@ std::string alternation_text(const job::Job& job) {
 
 std::vector<std::string> schedule_lines(const job::Job& job, std::size_t max_gaps) {
   if (!job.schedule || !job.history.is_complete || job.is_schedule_unknown) return {};
+
   const job::Schedule& schedule = *job.schedule;
   std::vector lines{"schedule " + expression_text(schedule.expression, schedule.zone) +
                     next_run_text(job)};
   if (schedule.alternative) lines.push_back(alternation_text(job));
+
   const job::Answer overdue = job::is_overdue(job, job::kDefaultTolerance);
   if (overdue == job::Answer::yes)
     lines.push_back(overdue_text(job) + "; due " + report::local_time(schedule.due));
   if (overdue == job::Answer::unknown) lines.push_back("due time unknown: " + undecided_text(job));
+
   std::vector<job::MissedTimes> gaps = job::missed_times(job, job::kDefaultTolerance);
   gaps.resize(std::min(gaps.size(), max_gaps));
   for (const job::MissedTimes& gap : gaps) lines.push_back(gap_text(gap));

@@ -40,10 +40,12 @@ void add_occurrence(JsonObject& object, const job::OccurrenceStatus& occurrence)
 void print_status_json(const job::Job& job) {
   JsonObject object = status_json(job);
   if (job.occurrence) add_occurrence(object, *job.occurrence);
+
   const job::Run* const last = job.last_ended();
   object.json("last_run", last == nullptr ? "null" : run_json(*last));
   add_job_state(object, job, job::kDefaultTolerance);
   add_missed_times(object, job, job::kDefaultTolerance);
+
   if (!job.history.is_complete) object.text("history_problem", history_problem(job));
   if (job.is_pause_denied) object.text("pause_problem", kPauseDenied);
   if (!job.is_complete()) object.flag("incomplete", true);
@@ -56,6 +58,7 @@ void print_status_text(const job::Job& job) {
   if (job.pause_spread.is_partial()) line(partial_pause_text(job.pause_spread));
   if (job.is_pause_denied) line(std::string("pause unknown: ") + kPauseDenied);
   if (job.occurrence && job.occurrence->is_relevant) line(occurrence_text(*job.occurrence));
+
   if (job.history.is_complete) {
     line(last_run_text(job));
     const job::Run* const last = job.last_ended();
@@ -63,6 +66,7 @@ void print_status_text(const job::Job& job) {
     for (const std::string& text : schedule_lines(job, /*max_gaps=*/1)) line(text);
     return;
   }
+
   // Prints no errors for an undecided lock, because the table of servers has already shown them.
   if (job.is_available == job::Answer::unknown) return;
   line("last run unknown; " + history_problem(job));
@@ -75,8 +79,10 @@ int show_status(const config::Config& config, client::BatchClient& client, Log& 
   job::Job job = job::read_job(config, client);
   job.mark_undecided_locks();
   (config.output.json ? print_status_json : print_status_text)(job);
+
   if (job.is_available == job::Answer::unknown || !job.is_complete())
     return job::exit_status(job.problems, job::blocking_count(job.server_count()));
+
   const bool is_unknown_name = job.history.is_complete && job.last_run() == nullptr &&
                                !job.schedule && job.is_available == job::Answer::yes;
   if (is_unknown_name && !config.output.json)

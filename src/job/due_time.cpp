@@ -20,6 +20,7 @@ struct Bounds {
 WallTime own_time(const Event& event) {
   if (event.has_schedule())
     return event.details.due <= event.end() + kMaxEarly ? event.details.due : event.time;
+
   // Uses the start time by the host's own clock, because that has selected the occurrence.
   const WallTime by_host = event.run->origin.since;
   return (by_host <= event.end() + kMaxEarly ? by_host : event.time) + kLookAhead;
@@ -50,6 +51,7 @@ WallTime possibly_done_until(const Job& job, const Schedule& schedule) {
   WallTime time = kEpoch;
   if (history.unconfirmed_success_age)
     time = job.now - whole_seconds(*history.unconfirmed_success_age);
+
   for (const Run& run : history.runs) {
     if (run.state == store::RunState::unrecorded && !schedule.unlisted_run)
       time = std::max(time, run.started + kLookAhead);
@@ -72,15 +74,18 @@ bool follows_every_success(const Event& failure, const Job& job, const Events& e
     if (is_listed && failure.is_listed) return success.start_age() <= failure.run->start_age();
     return success.started + kLookAhead >= failure.time;
   };
+
   for (const Run& run : history.runs) {
     if (run.is_success() && is_later(run, /*is_listed=*/true)) return false;
   }
+
   for (const Event& event : events) {
     if (!event.is_success()) continue;
     // No run can follow a success of its own occurrence, except on a server that has missed that.
     const bool is_completed = event.counts && event.details.due == failure.details.due;
     if (is_completed || is_later(*event.run, event.is_listed)) return false;
   }
+
   // The history keeps only the end of a success that it no longer lists.
   return failure.is_listed || job.last_success().value_or(kEpoch) <= failure.end() + kLookAhead;
 }
@@ -109,18 +114,22 @@ Bounds first_unexcused(const Job& job, ScheduledTimes& times, WallTime time) {
 Bounds due_after(const Job& job, const Events& events, ScheduledTimes& times, WallTime first_run,
                  WallTime done, WallTime assumed_success = kEpoch) {
   done = std::max(done, assumed_success);
+
   // Rule 1. This skips the time of the first run; the loop restores it unless that has succeeded.
   const WallTime before_schedule = first_run + kLookAhead;
   Bounds due = first_unexcused(job, times, std::max(done, before_schedule));
+
   for (const Event& event : events) {
     if (!event.run || event.is_success() || event.end() <= job.acknowledged.failures) continue;
     // Skip a start that was cancelled before COMMAND ran, but not a failure that was forgotten.
     if (!event.counts && !event.is_listed && !event.details.took_ms) continue;
+
     const WallTime started = scheduled_time(event, times);
     if (started > done ||
         (event.time > assumed_success && is_uncleared_failure(event, job, events)))
       due = {std::min(due.earliest, started), std::min(due.latest, started)};
   }
+
   // Rule 2. Any run that started before the following time counts, because its success would cover
   // the due time. A later one does not, so that the alarm of a failing job stays on.
   const Run* const running = job.history.running();
@@ -141,6 +150,7 @@ void set_due_time(Schedule& schedule, const Job& job, const Events& events, Sche
   schedule.latest_due = possibly_done > done
                             ? due_after(job, events, times, first_run, done, possibly_done).latest
                             : due.latest;
+
   if (due.latest > job.now + kLookAhead) return;
   const WallTime following = times.first_after(due.latest).value_or(kEndOfTime);
   const auto is_for_due = [&](WallTime time) { return time >= due.latest && time < following; };

@@ -33,6 +33,7 @@ constexpr std::size_t kLocksPerPage = 4000;
 std::string scan_pattern(const config::Config& config, bool finds_all) {
   const std::string& glob = config.inspect.glob;
   const std::string head = config.lock.prefix + glob.substr(0, glob.find_first_of("*?[\\"));
+
   std::string pattern;
   char previous = '{';
   // The pattern ends before a '#', because the key {KEY}#N has a brace there, and before a
@@ -43,6 +44,7 @@ std::string scan_pattern(const config::Config& config, bool finds_all) {
     pattern += is_range ? "?" : "[" + store::escape_pattern(std::string{previous, c}) + "]";
     previous = c;
   }
+
   // To find all jobs, match only the keys that end in ":fence", as every job's counter does.
   return pattern + (finds_all ? "*:fence" : "*");
 }
@@ -82,8 +84,10 @@ class JobScan : public KeyScan {
     if (!finds_all_) return on_possible_lock(key);
     const std::optional<LockKey> lock = store::lock_of_auxiliary_key(key, config_.lock.prefix);
     if (!lock) return;
+
     const auto slot = store::split_slot(*lock);
     if (!matches(*lock) && !(slot && matches(slot->first))) return;
+
     if (key != store::fence_key(*lock)) return add(*lock);
     read_counter(*lock, key);
     add_if_exists(*lock, lock->get());
@@ -93,6 +97,7 @@ class JobScan : public KeyScan {
     const LockKey lock =
         store::lock_of_auxiliary_key(key, config_.lock.prefix).value_or(LockKey(key));
     if (!matches(lock)) return;
+
     // Without a prefix, any key could be a lock, so accept only one with an expiry or a counter.
     const bool has_prefix = !config_.lock.prefix.empty();
     if (key == lock.get()) return has_prefix ? add(lock) : add_if_exists(lock, key, /*min_pttl=*/0);
@@ -116,11 +121,14 @@ class JobScan : public KeyScan {
   void on_counter(const LockKey& lock, std::string_view text) {
     const auto counter = parse_integer<std::int64_t>(text);
     if (!counter) return add(lock);
+
     const WallTimeMs last_run = from_unix_ms(*counter);
     if (last_run < started_ - whole_ms(store::kHistoryTtl)) return;
+
     // Always reads a key that may be a slot, because its runs are in the history of its job.
     add(lock, {.needs_read = store::split_slot(lock).has_value(),
                .counter = static_cast<std::uint64_t>(*counter)});
+
     if (last_run < started_ - kClockTolerance) return;
     // Looks for the history directly: the job ran during the scan, so SCAN may have missed it.
     add_if_exists(lock, store::history_key(lock, store::HistoryKey::standard));
@@ -138,9 +146,11 @@ class JobScan : public KeyScan {
   void add(const LockKey& lock, Found entry = {.needs_read = true, .counter = 0}) {
     if (bytes_ > kMaxResultBytes)
       return abort(redis::failed("too many locks to list; use a pattern, as in --list 'a*'"));
+
     if (!found.contains(lock.get())) bytes_ += 3 * lock.get().size() + kEntryOverhead;
     const auto slot = store::split_slot(lock);
     if (slot && finds_all_) slots[slot->first.get()].insert(lock.get());
+
     if (!matches(lock)) return;
     Found& known = found[lock.get()];
     known.needs_read = known.needs_read || entry.needs_read;
@@ -165,11 +175,13 @@ using JobScans = std::list<JobScan>;
 JobScans scan_masters(const config::Config& config, client::BatchClient& client, bool finds_all,
                       Progress& progress) {
   JobScans scans = client.query<JobScan>(client::Scope::masters, config, finds_all, &progress);
+
   std::vector<redis::Endpoint> scanned;
   scanned.reserve(scans.size());
   for (const JobScan& scan : scans) scanned.push_back(scan.endpoint);
   std::vector<std::vector<redis::Endpoint>> rescan(config.servers.urls.size());
   for (const JobScan& scan : scans) scan.add_rescan_nodes(scanned, rescan[scan.server_index]);
+
   for (std::size_t i = 0; i < rescan.size(); ++i) {
     scans.splice(scans.end(),
                  client.query_nodes<JobScan>(i, rescan[i], config, finds_all, &progress));
@@ -198,6 +210,7 @@ std::vector<JobName> names_of(const JobScans& scans, const std::string& prefix) 
     for (const auto& [key, found] : scan.found)
       names.push_back({store::name_of(key, prefix).value(), &key});
   }
+
   const auto identity = [](const JobName& job) { return std::tie(job.name, *job.key); };
   std::ranges::sort(names, {}, identity);
   names.erase(std::ranges::unique(names, {}, identity).begin(), names.end());
@@ -216,12 +229,14 @@ const JobScan* locate(const JobScans& scans, std::size_t server_index, JobCopy& 
     if (scan.problem()) failed = &scan;
     if (const auto slots = scan.slots.find(copy.key.get()); slots != scan.slots.end())
       copy.scanned_slots.insert(slots->second.begin(), slots->second.end());
+
     const auto found = scan.found.find(copy.key.get());
     if (found == scan.found.end() || scan.failure) continue;
     node = &scan;
     needs_read = needs_read || found->second.needs_read;
     counter = std::max(counter, found->second.counter);
   }
+
   if (node != nullptr) {
     copy.server = node->server;
     if (needs_read || failed != nullptr) return node;
@@ -245,6 +260,7 @@ void read_page(const config::Config& config, client::BatchClient& client, const 
     if (on_node.empty()) nodes.push_back(scan->endpoint);
     on_node.push_back(&copies[server_index]);
   }
+
   const SelectCopies select = [&by_node](const client::ServerResult& node) {
     return by_node.at(node.endpoint.display());
   };
@@ -262,22 +278,27 @@ ListingResult find_jobs(const config::Config& config, client::BatchClient& clien
                         const ReadPlan& plan, Log& log, const OnJob& on_job) {
   const bool finds_all = plan.history != ReadPlan::History::none;
   const std::size_t servers = config.servers.urls.size();
+
   Progress progress(log);
   JobScans scans = scan_masters(config, client, finds_all, progress);
   for (const JobScan& scan : scans) {
     if (scan.warning) log.warning(scan.server + ": " + scan.warning->reason);
   }
+
   ListingResult result;
   add_new_problems(result.problems, problems_of_scans(scans));
   result.is_complete = has_quorum(result.problems, servers);
+
   const std::vector<JobName> names = names_of(scans, config.lock.prefix);
   const std::size_t page_size = finds_all ? kHistoriesPerPage : kLocksPerPage;
   for (std::size_t first = 0; first < names.size(); first += page_size) {
     progress.set_read(first, names.size());
+
     std::vector<JobCopies> page(std::min(page_size, names.size() - first));
     for (std::size_t i = 0; i < page.size(); ++i)
       page[i].assign(servers, {.key = LockKey(*names[first + i].key)});
     for (std::size_t i = 0; i < servers; ++i) read_page(config, client, plan, scans, i, page);
+
     const bool may_miss_jobs = !has_quorum(problems_of_scans(scans), servers);
     for (std::size_t i = 0; i < page.size(); ++i) {
       Job job = merge(config, names[first + i].name, page[i], current_time());

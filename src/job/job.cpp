@@ -53,6 +53,7 @@ const Run* RunHistory::running() const {
 Answer RunHistory::has_succeeded(Duration span) const {
   if (success_age && *success_age <= span) return Answer::yes;
   if (unconfirmed_success_age && *unconfirmed_success_age <= span) return Answer::unknown;
+
   const bool is_hidden = std::ranges::any_of(runs, [span](const Run& run) {
     return run.state == store::RunState::unrecorded && run.age <= span;
   });
@@ -71,6 +72,7 @@ const Run* Job::last_ended() const {
 
 std::optional<WallTime> Job::last_success() const {
   if (!history.success_age) return schedule ? schedule->last_success : std::nullopt;
+
   // Prefers the end time of a listed run, because `now` minus the age would vary by a second.
   for (const Run& run : history.runs) {
     if (run.is_success() && run.age == history.success_age) return run.ended();

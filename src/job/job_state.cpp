@@ -9,6 +9,7 @@ namespace redlock::job {
 Answer is_overdue(const Job& job, Duration tolerance) {
   if (!job.history.is_complete || job.is_schedule_unknown) return Answer::unknown;
   if (!job.schedule) return Answer::no;
+
   const WallTime deadline = job.now - whole_seconds(tolerance);
   if (job.schedule->due >= deadline) return Answer::no;
   const bool is_certain = job.schedule->latest_due < deadline && !job.is_pause_unknown;
@@ -23,11 +24,13 @@ JobState state_of(const Job& job, Duration tolerance) {
   const Answer overdue = is_overdue(job, tolerance);
   if (overdue == Answer::unknown || job.is_pause_unknown) return JobState::unknown;
   if (job.pause) return JobState::paused;
+
   const Run* const ended = job.last_ended();
   const bool has_failed = ended != nullptr && ended->is_failure();
   if (overdue == Answer::yes && !(has_failed && job.schedule->is_due_started))
     return JobState::missed;
   if (has_failed) return JobState::failed;
+
   if (job.history.running() != nullptr) return JobState::running;
   if (job.schedule && job.schedule->latest_due < job.now) return JobState::late;
   return ended != nullptr && ended->is_success() ? JobState::ok : JobState::unknown;

@@ -24,6 +24,7 @@ void merge_problems(Job& job, const JobCopies& copies) {
       if (copy.record.error) job.record_problems.push_back({i, copy.server, *copy.record.error});
     }
   }
+
   job.is_schedule_unknown =
       job.problems.size() + job.record_problems.size() >= blocking_count(copies.size());
 }
@@ -36,18 +37,21 @@ void merge_pause(Job& job, const JobCopies& copies) {
     if (copy.lock_failure && !copy.pause) ++unread;
     if (!copy.lock_failure) job.pause_spread.add(copy.server, copy.pause.has_value());
   }
+
   const std::size_t needed = blocking_count(copies.size());
   if (pauses.size() >= needed) {
     std::ranges::sort(pauses, std::less(), &store::Pause::remaining);
     job.pause = pauses[pauses.size() - needed];
     return;
   }
+
   job.is_pause_unknown = pauses.size() + unread >= needed;
   job.is_pause_denied = std::ranges::any_of(copies, &JobCopy::is_pause_denied);
 }
 
 Lock::Server server_of(const JobCopy& copy, std::uint32_t slot) {
   if (copy.lock_failure) return {.name = copy.server, .error = copy.lock_failure->reason};
+
   const auto found = copy.locks.find(slot);
   store::LockStatus status = found == copy.locks.end() ? store::LockStatus() : found->second;
   if (copy.pause) status.pause = copy.pause;
@@ -62,12 +66,14 @@ void count_votes(Lock& lock) {
   for (const Lock::Server& server : lock.servers) {
     if (server.status) ++replied;
     if (server.status && !server.has_key()) ++free;
+
     if (!server.has_key()) continue;
     const std::size_t votes = ++holders[server.status->holder];
     if (votes <= lock.agreeing) continue;
     lock.agreeing = votes;
     lock.holder = server.status;
   }
+
   // Takes the largest TTL, fencing token and queue length of the servers that have this holder.
   for (const Lock::Server& server : lock.servers) {
     if (!server.has_key() || server.status->holder != lock.holder->holder) continue;
@@ -75,6 +81,7 @@ void count_votes(Lock& lock) {
     lock.holder->fence = std::max(lock.holder->fence, server.status->fence);
     lock.holder->waiting = std::max(lock.holder->waiting, server.status->waiting);
   }
+
   const std::size_t quorum = core::quorum_of(lock.servers.size());
   if (lock.agreeing >= quorum) {
     lock.state = Lock::State::held;
@@ -91,6 +98,7 @@ void merge_locks(const config::Config& config, Job& job, const JobCopies& copies
   for (const JobCopy& copy : copies) {
     for (const auto& [slot, status] : copy.locks) slots.insert(slot);
   }
+
   for (const std::uint32_t slot : slots) {
     Lock lock{.name = slot == 0 ? job.name : fmt::format("{}#{}", job.name, slot),
               .key = key_of_slot(config, job.key, slot),
@@ -117,6 +125,7 @@ Answer availability_of(const Job& job) {
     const auto keys = std::ranges::count_if(lock.servers, &Lock::Server::has_key);
     return std::cmp_less(keys, blocking_count(lock.servers.size()));
   };
+
   if (!has_quorum(job.lock_problems, job.server_count())) return Answer::unknown;
   if (job.pause || !has_room(job, may_be_free)) return Answer::no;
   return has_room(job, is_free) && !job.is_pause_unknown ? Answer::yes : Answer::unknown;
@@ -129,6 +138,7 @@ Job merge(const config::Config& config, std::string name, const JobCopies& copie
           .key = copies.front().key,
           .is_slot = std::ranges::any_of(copies, &JobCopy::is_slot),
           .now = now.wall};
+
   merge_problems(job, copies);
   merge_pause(job, copies);
   merge_locks(config, job, copies);
@@ -137,6 +147,7 @@ Job merge(const config::Config& config, std::string name, const JobCopies& copie
     job.occurrence = merge_occurrence(config.lock.occurrence, job, copies);
   merge_past_pauses(job, copies);
   job.schedule = merge_schedule(job, copies);
+
   job.has_record = job.schedule || std::ranges::any_of(copies, [](const JobCopy& copy) {
                      return !copy.occurrence_ids.empty();
                    });

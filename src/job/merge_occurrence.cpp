@@ -34,6 +34,7 @@ core::Starts counted_starts(const JobCopies& copies, const std::string& id) {
     const auto found = std::ranges::find(copy.record.occurrences, id, &store::StoredOccurrence::id);
     if (found != copy.record.occurrences.end()) core::merge(starts, found->starts);
   }
+
   std::erase_if(starts, std::not_fn(&core::Start::counts));
   return starts;
 }
@@ -68,6 +69,7 @@ void check_quorum(OccurrenceStatus& occurrence, const JobCopies& copies) {
     if (!copies[i].record.error) ++readable;
     add_record_problem(problem, copies, i);
   }
+
   if (readable >= core::quorum_of(copies.size())) return;
   occurrence.problem = problem ? problem->text() : "too few servers replied";
   occurrence.is_relevant = !occurrence.id.empty() || (problem && !problem->is_denial());
@@ -90,6 +92,7 @@ std::optional<OccurrenceStatus> merge_occurrence(const config::OccurrenceConfig&
                                                  const Job& job, const JobCopies& copies) {
   OccurrenceStatus occurrence{.id = requested.exists() ? requested.id : current_id(job, copies),
                               .max_starts = requested.max_starts};
+
   // Sorts the starts: successful, running, then the latest. Ties keep the order of the record.
   std::multimap<std::tuple<bool, bool, Recency>, core::Start, std::greater<>> ranked;
   for (const core::Start& start : counted_starts(copies, occurrence.id)) {
@@ -98,8 +101,10 @@ std::optional<OccurrenceStatus> merge_occurrence(const config::OccurrenceConfig&
                    start);
   }
   for (const auto& [rank, start] : ranked) occurrence.starts.push_back(start);
+
   if (core::find_success(occurrence.starts) == nullptr) check_quorum(occurrence, copies);
   if (occurrence.id.empty() && occurrence.problem.empty()) return std::nullopt;
+
   occurrence.state = state_of(occurrence, job);
   return occurrence;
 }

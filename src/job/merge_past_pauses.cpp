@@ -22,6 +22,7 @@ std::optional<Mark> confirmed_mark(const Job& job, const JobCopies& copies,
     const std::optional<Mark>& mark = copy.record.marks.*member;
     if (mark && order(*mark).first <= job.now + kMaxEarly) marks.push_back(*mark);
   }
+
   const std::size_t needed = min_confirming(job.server_count(), unread);
   if (marks.size() < needed) return std::nullopt;
   std::ranges::sort(marks, std::greater(), order);
@@ -55,6 +56,7 @@ void merge_past_pauses(Job& job, const JobCopies& copies) {
   store::PauseLog& log = job.pause_log;
   log = confirmed_mark(job, copies, &store::Marks::pauses, unread, log_order)
             .value_or(store::PauseLog());
+
   // A server that has missed a --resume marks every run, so this mark needs a visible quorum.
   const auto refusal =
       confirmed_mark(job, copies, &store::Marks::paused, /*unread=*/0,
@@ -68,6 +70,7 @@ void merge_past_pauses(Job& job, const JobCopies& copies) {
     log.unknown_until = refused - Seconds(1);
     log.periods.push_back({refused, refused});
   }
+
   if (!job.pause) return;
   const WallTime since = std::clamp(job.pause->origin.since, kEpoch, job.now);
   if (log.periods.empty() || log.periods.back().end < since) log.periods.push_back({since, since});

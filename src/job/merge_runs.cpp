@@ -66,6 +66,7 @@ std::map<std::string, RunEntries> collect_entries(const Histories& copies, const
       const bool adds_break = entry.took && entry.broken_by && !run.entry.broken_by;
       if (run.start_ages.empty() || (adds_result && !run.entry.took) || adds_break)
         run.entry = entry;
+
       run.start_ages.push_back(entry.start_age() + (now.boot - copy->history_read_at));
       if (copy->history.is_full) ++run.in_full_histories;
     }
@@ -100,6 +101,7 @@ void add_run(std::vector<Run>& runs, store::HistoryEntry run, const Now& now) {
   // The age of a finished run counts from its release, which an outage can delay by a whole lease.
   const Seconds max_delay = run.took ? whole_seconds(core::kMaxAutoTtl) : Seconds(0);
   const bool is_plausible = ahead <= kMaxAhead && ahead >= -(kMaxBehind + max_delay);
+
   const WallTime started = is_plausible ? run.origin.since : estimated;
   runs.push_back({std::move(run), started});
 }
@@ -116,10 +118,12 @@ void add_recorded_runs(RunHistory& history, const Job& job, const Histories& cop
       std::ranges::count_if(copies, [](const JobCopy* copy) { return copy->history.is_full; }));
   for (auto& [id, run] : collect_entries(copies, now)) {
     store::HistoryEntry& entry = run.entry;
+
     // Skips an attempt that got the lock on only a minority of the servers: it never ran COMMAND.
     if (!entry.took && run.start_ages.size() < min_servers) continue;
     if (!entry.took && entry.state != RunState::broken)
       entry.state = holds_a_lock(job, id) ? RunState::running : RunState::unknown;
+
     const Duration took = entry.took.value_or(Duration());
     const Duration by_host = age_of(entry.origin.since, now);
     // Skips a run that so many full histories lack that a quorum must have trimmed it: it is older
@@ -128,6 +132,7 @@ void add_recorded_runs(RunHistory& history, const Job& job, const Histories& cop
     const std::size_t lacking = full - run.in_full_histories;
     if (lacking >= blocking_count(job.server_count()) && count_agreeing(run, by_host) == 0)
       continue;
+
     std::optional<Duration> age = agreed_start_age(run, by_host);
     // Uses the age of a single server that no other contradicts, rather than two wall clocks.
     if (!age && run.start_ages.size() == 1 && lacking == 0) age = run.start_ages.front();
@@ -137,6 +142,7 @@ void add_recorded_runs(RunHistory& history, const Job& job, const Histories& cop
       if (entry.state == RunState::success)
         keep_latest(history.unconfirmed_success_age, std::ranges::min(run.start_ages) - took);
     }
+
     entry.age = std::max(*age - took, Duration());
     add_run(history.runs, std::move(entry), now);
   }
@@ -150,6 +156,7 @@ void add_latest_run(std::vector<Run>& runs, store::HistoryEntry run, const Now& 
     if (earlier.slot == run.slot)
       run.age = std::min(run.age, earlier.start_age() - Duration::nanoseconds(1));
   }
+
   run.age = std::max(run.age, Duration());
   add_run(runs, std::move(run), now);
 }
@@ -163,6 +170,7 @@ bool add_unlisted_holders(RunHistory& history, const Job& job, std::size_t min_s
     const std::string& token = lock->holder->holder;
     const std::optional<store::Holder> origin = store::parse_holder(token);
     if (!origin || history.find(token) != nullptr) continue;
+
     add_latest_run(history.runs,
                    {.id = token.substr(0, store::kIdDigits),
                     .slot = lock->slot,
@@ -186,6 +194,7 @@ void add_run_of_counter(std::vector<Run>& runs, const Histories& copies, std::si
     // Adds nothing if a history was lost and recreated, because it has no token to compare.
     if (!copy->history.runs.empty() && copy->history.fence == 0) return;
   }
+
   // If a server has no history, requires a counter more than kMaxAhead after the last start. A run
   // raises all counters to the largest in its quorum, which may be the token of a failed contender
   // that only the server without a history had recorded.
@@ -197,6 +206,7 @@ void add_run_of_counter(std::vector<Run>& runs, const Histories& copies, std::si
     }
     recorded += static_cast<std::uint64_t>(std::chrono::milliseconds(kMaxAhead).count());
   }
+
   std::size_t issuing = 0;
   std::uint64_t last = 0;
   for (const JobCopy* copy : copies) {
@@ -205,9 +215,11 @@ void add_run_of_counter(std::vector<Run>& runs, const Histories& copies, std::si
     if (issued > recorded) ++issuing;
     last = std::max(last, issued);
   }
+
   const WallTime since = from_unix(static_cast<std::int64_t>(last / 1000));
   if (issuing < min_servers || since > now.wall + std::chrono::days(1)) return;
   if (age_of(since, now) > store::kHistoryTtl) return;
+
   add_latest_run(runs, {.origin = {.host = "", .since = since}, .state = RunState::unrecorded},
                  now);
 }
@@ -220,6 +232,7 @@ void set_last_success(RunHistory& history, const Histories& copies, std::size_t 
   for (const Run& run : history.runs) {
     if (run.is_success()) keep_latest(listed, run.age);
   }
+
   std::vector<Duration> ages;
   for (const JobCopy* copy : copies) {
     const store::History& own = copy->history;
@@ -232,10 +245,12 @@ void set_last_success(RunHistory& history, const Histories& copies, std::size_t 
     }
   }
   if (ages.empty()) return;
+
   std::ranges::sort(ages);
   const std::size_t quorum = core::quorum_of(servers);
   const Duration confirmed = ages[std::min(quorum, ages.size()) - 1];
   history.success_age = std::min(listed.value_or(confirmed), confirmed);
+
   // Notes a more recent success as unconfirmed if failed or emptied servers might have had it.
   const Duration best_case = ages[min_confirming(servers, servers - ages.size()) - 1];
   if (best_case + kAgreement < confirmed) keep_latest(history.unconfirmed_success_age, best_case);
@@ -247,6 +262,7 @@ void set_last_failure(RunHistory& history, const Histories& copies, const Now& n
     const std::optional<store::HistoryEntry>& trimmed = copy->history.trimmed_failure;
     if (trimmed) add_run(failures, *trimmed, now);
   }
+
   std::ranges::copy_if(history.runs, std::back_inserter(failures), &Run::is_failure);
   if (!failures.empty()) history.last_failure = std::ranges::max(failures, {}, &Run::started);
 }
@@ -278,16 +294,19 @@ RunHistory merge_runs(const Job& job, const JobCopies& copies, const Now& now) {
     if (copy.has_history()) readable.push_back(&copy);
   }
   if (readable.empty()) return {.is_complete = false};
+
   const std::size_t min_servers = min_confirming(copies.size(), copies.size() - readable.size());
   RunHistory history{.is_complete = readable.size() >= core::quorum_of(copies.size())};
   add_recorded_runs(history, job, readable, min_servers, now);
   // Infers a run from the fencing counter only if no unlisted holder explains its value.
   if (!add_unlisted_holders(history, job, min_servers, now))
     add_run_of_counter(history.runs, readable, min_servers, copies.size(), now);
+
   std::ranges::sort(history.runs, {}, &Run::start_age);
   set_last_success(history, readable, copies.size(), now);
   set_last_failure(history, readable, now);
   limit_runs(history.runs);
+
   for (Run& run : history.runs) run.occurrence = occurrence_of(run.id, copies);
   for (const JobCopy* copy : readable) {
     for (const store::Notice& notice : copy->record.notices) add_skipped(history.skipped, notice);

@@ -36,6 +36,7 @@ Event event_of(const core::Start& start, const Job& job) {
     // Treats an unfinished run as dead, because the history would list it if it held the lock.
     if (event.run->is_running()) event.run->state = store::RunState::unknown;
   }
+
   event.time = event.first_time = event.run->started;
   return event;
 }
@@ -51,10 +52,12 @@ Events collect_events(const Job& job, const JobCopies& copies) {
         by_time.emplace(time, Event{time, mark->first_time, mark->details});
     }
   }
+
   for (const core::Start& start : starts) {
     Event event = event_of(start, job);
     by_time.emplace(event.time, std::move(event));
   }
+
   Events events;
   for (auto& [time, event] : by_time) {
     if (time <= job.now + kMaxEarly) events.push_back(std::move(event));
@@ -72,10 +75,12 @@ std::optional<store::StartDetails> alternative_of(const Job& job, const Events& 
   for (const Event& event : events) {
     if (!event.has_schedule()) continue;
     if (++compared > kComparedStarts) break;
+
     if (times.includes(event.details)) {
       if (other != nullptr) return other->details;
       continue;
     }
+
     if (other == nullptr) other = &event;
     if (event.details.next_due > job.now) others_in_use.insert(event.details.schedule);
     if (others_in_use.size() == kManySchedules) return other->details;
@@ -100,12 +105,15 @@ WallTime find_first_run(Schedule& schedule, const Job& job, const JobCopies& cop
       schedule.valid_after = first;
       return first;
     }
+
     following = &event;
     first = std::min(first, event.first_time);
   }
+
   const bool is_full = std::ranges::count_if(events, &Event::counts) >= kFullRecord;
   // A record that still has a success also has the first run with a schedule after it.
   if (!is_full || std::ranges::any_of(events, &Event::is_success)) return first;
+
   // A full record may have lost the first run. The history still has the time of its own first run,
   // so go back to just before the scheduled time of that.
   for (const JobCopy& copy : copies) {
@@ -122,12 +130,14 @@ void add_runs_of_record(Schedule& schedule, const Job& job, const JobCopies& cop
   if (const auto success = std::ranges::find_if(events, &Event::is_success);
       success != events.end())
     schedule.last_success = success->end();
+
   const auto last = std::ranges::find_if(events, &Event::counts);
   if (last == events.end() || last->is_listed) return;
   const auto is_later = [&last](const Run& run) {
     return run.state != store::RunState::unrecorded || run.started > last->time + kSameRun;
   };
   if (std::ranges::any_of(job.history.runs, is_later)) return;
+
   schedule.unlisted_run = last->run;
   schedule.unlisted_run->age = to_duration(std::max(job.now - last->end(), Seconds(0)));
   schedule.unlisted_run->occurrence = occurrence_of(last->run->id, copies);
@@ -139,6 +149,7 @@ std::optional<Schedule> merge_schedule(const Job& job, const JobCopies& copies) 
   const Events events = collect_events(job, copies);
   const auto latest = std::ranges::find_if(events, &Event::has_schedule);
   if (latest == events.end()) return std::nullopt;
+
   ScheduledTimes times(latest->details, events);
   Schedule schedule{.expression = latest->details.schedule,
                     .zone = latest->details.zone,
@@ -147,6 +158,7 @@ std::optional<Schedule> merge_schedule(const Job& job, const JobCopies& copies) 
   schedule.alternative = alternative_of(job, events, times);
   const WallTime first_run = find_first_run(schedule, job, copies, events, times);
   set_due_time(schedule, job, events, times, first_run);
+
   const Duration paused_for = job.pause ? job.pause->remaining : Duration();
   if (!paused_for.is_infinite())
     schedule.next = times.first_after(job.now + whole_seconds(paused_for));
@@ -170,6 +182,7 @@ core::Starts recent_starts(const store::OccurrenceRecord& record, std::size_t co
       starts.push_back(start);
     }
   }
+
   // Returns the starts only if they or a mark have a schedule; those of version 1.0.0 have none.
   const bool has_mark = record.marks.schedule || record.marks.paused;
   return has_schedule || has_mark ? starts : core::Starts();

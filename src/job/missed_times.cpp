@@ -28,6 +28,7 @@ std::optional<schedule::Timetable> timetable_of(const Job& job) {
 std::optional<MissedTimes> times_between(const schedule::Timetable& times, WallTime after,
                                          WallTime until, bool is_paused) {
   if (after >= until) return std::nullopt;
+
   MissedTimes gap{.first = times.first_after(after),
                   .last = times.last_until(until),
                   .next = times.first_after(until),
@@ -51,10 +52,12 @@ std::vector<MissedTimes> missed_times(const Job& job, Duration tolerance) {
   std::vector<MissedTimes> gaps;
   const std::optional<schedule::Timetable> times = timetable_of(job);
   if (!times) return gaps;
+
   const std::vector<store::PauseLog::Period> periods = relevant_pauses(job).periods;
   std::vector<Run> runs = job.history.runs;
   if (job.schedule->unlisted_run) runs = {*job.schedule->unlisted_run};
   WallTime until = job.now;
+
   for (const Run& run : runs) {
     // Adds the gap (`after`, `until`], limited to the times after `run`, and moves `until` back to
     // `after`. The calls must therefore go from the latest period to the earliest.
@@ -65,11 +68,13 @@ std::vector<MissedTimes> missed_times(const Job& job, Duration tolerance) {
       if (gap) gaps.push_back(*gap);
       until = std::min(until, after);
     };
+
     for (auto period = periods.rbegin(); period != periods.rend(); ++period) {
       add(period->end, /*is_paused=*/false);
       add(period->begin - Seconds(1), /*is_paused=*/true);
     }
     add(kEpoch, /*is_paused=*/false);
+
     until = times->last_until(run.started + schedule::kLookAhead) - Seconds(1);
     // Stops at an unrecorded run, because others before it may be unrecorded too.
     if (run.state == store::RunState::unrecorded) break;
@@ -80,6 +85,7 @@ std::vector<MissedTimes> missed_times(const Job& job, Duration tolerance) {
 std::optional<MissedTimes> skipped_by_last_pause(const Job& job) {
   const std::optional<schedule::Timetable> times = timetable_of(job);
   if (!times || job.pause_log.periods.empty()) return std::nullopt;
+
   const auto [begin, end] = job.pause_log.periods.back();
   const WallTime after = job.last_run() == nullptr ? kEpoch : gap_start(job, *job.last_run());
   const std::optional<MissedTimes> gap = times_between(*times, std::max(after, begin - Seconds(1)),

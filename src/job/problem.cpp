@@ -40,6 +40,7 @@ int exit_status(const Problems& problems, std::size_t blocking) {
     }
     return servers.size();
   };
+
   using enum redis::Failure::Kind;
   if (count_servers(misconfigured) >= blocking) return config::kExitConfig;
   return count_servers(refused) >= blocking ? config::kExitDenied : config::kExitUnavailable;

@@ -18,6 +18,7 @@ namespace {
 void set_read_failure(std::optional<redis::Failure>& failure, const std::string& key,
                       const char* content, const redis::Reply& reply) {
   if (failure) return;
+
   failure = redis::classify_unexpected(reply);
   failure->reason = fmt::format("cannot read '{}': {}", printable(key), failure->reason);
   if (!redis::is_wrong_type(reply.text) && reply.elements.empty()) return;
@@ -46,11 +47,13 @@ bool is_consistent(const JobCopy& copy) {
   for (const store::HistoryEntry& run : copy.history.runs) {
     if (!run.took && !holds_lock(copy, run.id)) return false;
   }
+
   for (const store::StoredOccurrence& occurrence : copy.record.occurrences) {
     for (const core::Start& start : occurrence.starts) {
       if (start.state == core::Start::State::running && !holds_lock(copy, start.run)) return false;
     }
   }
+
   return std::ranges::all_of(
       copy.locks, [&copy](const auto& lock) { return lock.second.fence <= copy.history.fence; });
 }
@@ -118,6 +121,7 @@ class JobReader : public client::Pipeline {
       read_runs(copy, [&copy](store::History history) { copy.history = std::move(history); });
       read_occurrences(copy, false);
     }
+
     read_pause(copy, copy.key);
   }
 
@@ -127,12 +131,14 @@ class JobReader : public client::Pipeline {
       copy.history_read_at = os::boot_now();
       const auto slot = store::split_slot(copy.key);
       if (!own.runs.empty() || !slot) return on_history(std::move(own));
+
       read_history(copy, slot->first, [&copy, on_history, own, slot](const store::History& all) {
         store::History history = own;
         history.is_full = all.is_full;
         copy.is_slot = has_slot_runs(all);
         // Takes the slot's last fencing token from the history of NAME, even after a --forget.
         if (copy.is_slot || all.runs.empty()) history.fence = std::max(own.fence, all.fence);
+
         // `success_age` is not copied, because it may be that of another slot.
         for (const store::HistoryEntry& run : all.runs) {
           if (run.slot == slot->second) history.runs.push_back(run);
@@ -157,6 +163,7 @@ class JobReader : public client::Pipeline {
           set_read_failure(tolerated ? copy.history_denial : copy.detail_failure,
                            store::history_key(key, which), "history", reply);
         }
+
         if (which == store::HistoryKey::tagged) on_history(std::move(*merged));
       });
     }
@@ -164,17 +171,20 @@ class JobReader : public client::Pipeline {
 
   void read_occurrences(JobCopy& copy, bool is_recheck) {
     if (!plan_.occurrences || config_.lock.slot_keys.size() > 1) return;
+
     const std::string key = store::occurrence_key(copy.key);
     send(store::record_command(key), [this, &copy, key, is_recheck](const redis::Reply& reply) {
       store::OccurrenceRecord record = store::parse_record(reply, key, config_.lock.occurrence.id);
       // Only other errors fail the copy; an invalid or denied record is reported separately.
       if (record.error && !record.is_invalid && !redis::is_key_denied(reply.text))
         set_read_failure(copy.detail_failure, key, "occurrence record", reply);
+
       index_occurrences(copy, record, !is_listing_);
       // To list the missed times of one job, the schedule of each listed run must be known.
       const std::size_t count = is_listing_ ? 0 : store::kMaxHistoryEntries;
       if (plan_.history != ReadPlan::History::none) copy.starts = recent_starts(record, count);
       if (is_listing_) record.occurrences = std::vector<store::StoredOccurrence>();
+
       // Drops runs that have started since the locks were read; they would appear to have died.
       for (store::StoredOccurrence& occurrence : record.occurrences) {
         std::erase_if(occurrence.starts, [&](const core::Start& start) {
@@ -184,6 +194,7 @@ class JobReader : public client::Pipeline {
       }
       copy.record = std::move(record);
     });
+
     if (config_.lock.occurrence.exists()) read_archive(copy);
   }
 
@@ -194,16 +205,20 @@ class JobReader : public client::Pipeline {
     send(store::record_command(key), [&copy, &id, key](const redis::Reply& reply) {
       // Ignores a denied archive, because runs with this ACL do not use it either.
       if (copy.record.error || redis::is_key_denied(reply.text)) return;
+
       const store::OccurrenceRecord archive = store::parse_record(reply, key, id);
       copy.record.error = archive.error;
       if (archive.error && !archive.is_invalid)
         set_read_failure(copy.detail_failure, key, "occurrence record", reply);
+
       const auto archived =
           std::ranges::find(archive.occurrences, id, &store::StoredOccurrence::id);
       if (archived == archive.occurrences.end()) return;
+
       std::vector<store::StoredOccurrence>& known = copy.record.occurrences;
       const auto recent = std::ranges::find(known, id, &store::StoredOccurrence::id);
       if (recent == known.end()) return known.push_back(*archived);
+
       // Merges only ended starts. A running one may be newer than the lock we read, and look dead.
       core::Starts ended = archived->starts;
       std::erase_if(ended,
@@ -227,16 +242,20 @@ class JobReader : public client::Pipeline {
 
   void read_locks(JobCopy& copy) {
     if (copy.is_slot && !is_listing_) read_pause(copy, store::split_slot(copy.key).value().first);
+
     std::set<std::uint32_t> slots = configured_slots(config_);
     for (const store::HistoryEntry& run : copy.history.runs) {
       if (!run.took && !copy.is_slot) slots.insert(run.slot);
     }
+
     // Searches for more slots, because the history may have dropped a long run, and older versions
     // write none. Skips that after an error: the result is unknown anyway, and a server that wants
     // a password would hide that cause by closing the connection on this large request.
     if (!is_listing_ && !copy.lock_failure) find_slots(copy);
+
     for (const std::uint32_t slot : slots)
       read_lock(copy, key_of_slot(config_, copy.key, slot), slot);
+
     if (!has_slot_runs(copy.history)) return;
     for (const std::string& key : copy.scanned_slots) read_possible_slot(copy, LockKey(key));
   }
@@ -249,6 +268,7 @@ class JobReader : public client::Pipeline {
     read_status(store::status_command(key, queue), [=, &copy](const redis::Reply& reply) {
       std::optional<store::LockStatus> status = store::parse_lock_status(reply);
       if (!status) return set_read_failure(copy.lock_failure, key.get(), "lock", reply);
+
       if (!status->has_valid_counter)
         set_read_failure(copy.detail_failure, store::fence_key(key), "counter", reply);
       // Reports an unreadable wait queue, unless the ACL denies it: that permission is optional.
@@ -256,6 +276,7 @@ class JobReader : public client::Pipeline {
       if (queue && !status->waiting &&
           redis::classify_unexpected(error).kind != redis::Failure::Kind::refused)
         set_read_failure(copy.detail_failure, store::waiters_key(copy.key), "wait queue", error);
+
       if (slot == 0 && !copy.pause) copy.pause = status->pause;
       copy.locks[slot] = std::move(*status);
       if (then) then();
@@ -268,12 +289,14 @@ class JobReader : public client::Pipeline {
     std::vector<std::string> counters;
     for (std::uint32_t slot = 1; slot <= store::kMaxSlots; ++slot)
       counters.push_back(store::fence_key(key_of_slot(config_, copy.key, slot)));
+
     const auto on_reply = [this, &copy](const redis::Reply& reply) {
       for (const redis::Reply& position : reply.elements) {
         const auto slot = static_cast<std::uint32_t>(position.integer);
         read_possible_slot(copy, key_of_slot(config_, copy.key, slot));
       }
       if (reply.kind == redis::Reply::Kind::array) return;
+
       // A rejected script means no slots unless the history has some: runs would be rejected too.
       const bool rejected = redis::is_key_denied(reply.text) || redis::is_cross_slot(reply.text) ||
                             redis::is_script_rejected(reply.text);
@@ -281,6 +304,7 @@ class JobReader : public client::Pipeline {
         return probe_slots(copy);
       if (!rejected && !copy.lock_failure) copy.lock_failure = redis::classify_unexpected(reply);
     };
+
     send(redis::eval_command(store::scripts::kFindKeys, counters), on_reply);
   }
 
@@ -299,6 +323,7 @@ class JobReader : public client::Pipeline {
   void read_possible_slot(JobCopy& copy, const LockKey& key) {
     const auto parts = store::split_slot(key);
     if (!parts || copy.locks.contains(parts->second)) return;
+
     const std::uint32_t slot = parts->second;
     read_lock(copy, key, slot, [this, &copy, key, slot] {
       read_history(copy, key, [&copy, slot](const store::History& own) {
@@ -310,6 +335,7 @@ class JobReader : public client::Pipeline {
 
   void recheck(JobCopy& copy) {
     if (copy.lock_failure || is_consistent(copy)) return;
+
     read_runs(copy, [&copy](store::History history) {
       // Drops runs that have started since the locks were read; they would appear to have died.
       std::erase_if(history.runs, [&copy](const store::HistoryEntry& run) {
@@ -317,6 +343,7 @@ class JobReader : public client::Pipeline {
       });
       copy.history = std::move(history);
     });
+
     read_occurrences(copy, true);
   }
 
@@ -335,11 +362,13 @@ Job read_job(const config::Config& config, client::BatchClient& client, const Re
   const SelectCopies select = [&copies](const client::ServerResult& node) {
     return std::vector{&copies[node.server_index]};
   };
+
   for (const JobReader& reader :
        client.query<JobReader>(client::Scope::one, config, plan, select, /*is_listing=*/false)) {
     copies[reader.server_index].server = reader.server;
     if (reader.failure) copies[reader.server_index].lock_failure = reader.failure;
   }
+
   return merge(config, config.lock.name.get(), copies, current_time());
 }
 

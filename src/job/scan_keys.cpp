@@ -38,6 +38,7 @@ void ScanCount::on_scan(Duration elapsed) {
   on_reply(elapsed);
   costs_.push_back(std::max((elapsed - round_trip_) / count_, Duration::nanoseconds(1)));
   if (costs_.size() > kSamples) costs_.pop_front();
+
   // Lets a SCAN block the server for about four round trips; longer calls would save little time.
   const Duration budget =
       std::clamp(round_trip_ * 4, Duration::milliseconds(2), Duration::milliseconds(8));
@@ -76,6 +77,7 @@ KeyScan::KeyScan(std::string pattern, const char* option, const redis::Url& url,
     detect_cluster();
     return;
   }
+
   send({"CLUSTER", "SLOTS"}, [this](const redis::Reply& reply) {
     count_.on_reply(elapsed());
     slots_before_ = reply;
@@ -88,6 +90,7 @@ void KeyScan::detect_cluster() {
     count_.on_reply(elapsed());
     if (redis::ServerInfo(info).number("cluster_enabled") == 1) return check_only_master();
     if (info.kind != redis::Reply::Kind::error) return;
+
     // If INFO fails, asks HELLO for the mode, which needs no permission. Only proxies lack both.
     send({"HELLO", "2"}, [this, info](const redis::Reply& hello) {
       if (std::ranges::count(hello.elements, "cluster", &redis::Reply::text) > 0)
@@ -113,6 +116,7 @@ void KeyScan::check_hash_slots(const redis::Reply& reply) {
   if (reply.text.find("cluster support disabled") != std::string::npos) return;
   if (reply.kind != redis::Reply::Kind::array)
     return set_error(reply, "CLUSTER SLOTS", "+scan +cluster|slots");
+
   std::int64_t missing = kHashSlots;
   for (const redis::Reply& range : reply.elements) {
     const redis::Reply single{.elements = {range}};
@@ -122,6 +126,7 @@ void KeyScan::check_hash_slots(const redis::Reply& reply) {
     };
     missing -= bound(1) - bound(0) + 1;
   }
+
   if (missing <= 0) return;
   error = redis::failed(
       fmt::format("no master serves {} of the {} hash slots; see redis-cli --cluster check",
@@ -149,6 +154,7 @@ void KeyScan::check_migrations() {
 
 void KeyScan::set_error(const redis::Reply& reply, const char* command, const char* permission) {
   if (error) return;
+
   error = redis::classify_unexpected(reply);
   if (redis::requires_authentication(reply.text)) return;
   if (error->kind == redis::Failure::Kind::refused) {
@@ -169,6 +175,7 @@ void KeyScan::finish_batch() {
   if (finished_ || keys_.size() >= kMinKeysPerBatch) {
     for (const std::string& key : std::exchange(keys_, {})) on_key(key);
   }
+
   if (finished_ || has_commands()) return;
   send({"SCAN", cursor_, "MATCH", pattern_, "COUNT", std::to_string(count_.get())},
        [this](const redis::Reply& reply) { on_scan_reply(reply); });
@@ -179,11 +186,14 @@ void KeyScan::on_scan_reply(const redis::Reply& reply) {
     finished_ = true;
     return set_error(reply, "SCAN", "+scan");
   }
+
   progress_.add_scanned(static_cast<std::size_t>(count_.get()));
   count_.on_scan(elapsed());
+
   for (const redis::Reply& key : reply.elements[1].elements) {
     if (key.text.find(store::kScratchName) == std::string::npos) keys_.push_back(key.text);
   }
+
   cursor_ = reply.elements[0].text;
   finished_ = cursor_ == "0";
   if (finished_) {
@@ -205,6 +215,7 @@ void KeyScan::add_rescan_nodes(const std::vector<redis::Endpoint>& scanned,
     if (master == endpoint) continue;
     if (rescan_all || std::ranges::count(scanned, master) == 0) targets.push_back(master);
   }
+
   for (const redis::Endpoint& target : targets) {
     if (std::ranges::count(nodes, target) == 0) nodes.push_back(target);
   }

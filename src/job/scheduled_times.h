@@ -52,12 +52,14 @@ class ScheduledTimes {
   /// The first scheduled time after `time`; nullopt if it is neither computable nor stored.
   std::optional<WallTime> first_after(WallTime time) {
     if (timetable_) return timetable_.value().first_after(time);
+
     for (const Event& event : events_) {
       const store::StartDetails& stored = event.details;
       if (time < stored.due - Seconds(1) || time >= stored.next_due || !is_identical(stored))
         continue;
       return time < stored.due ? stored.due : stored.next_due;
     }
+
     problem_ = timetable_.error().message;
     return std::nullopt;
   }
