@@ -67,6 +67,7 @@ std::size_t AttemptReplies::max_holder_count(const LeaseContext& context) const 
 
 bool AttemptReplies::is_held_by_other(const LeaseContext& context) const {
   if (max_holder_count(context) < context.quorum()) return false;
+
   for (std::uint32_t slot = 0; context.config.slots > 1 && slot < context.config.slots; ++slot) {
     std::map<std::string, std::size_t> counts;
     std::size_t max_count = 0;
@@ -109,9 +110,11 @@ bool AttemptReplies::has_held_for(const std::string& id, Duration age) const {
 /// on a free server therefore belongs to a run that has died, or whose release missed this server.
 std::optional<PastRun> AttemptReplies::unfinished_run(const LeaseContext& context) const {
   if (free_count() < context.quorum()) return std::nullopt;
+
   for (const Answer& candidate : answers_) {
     const std::optional<PastRun>& run = candidate.previous_run;
     if (!candidate.was_free || !run || !run->unfinished) continue;
+
     // Count the servers on which the unfinished run has possibly, or certainly, held the lock.
     // Without a quorum of them it cannot have started COMMAND.
     std::size_t possible = 0;
@@ -130,6 +133,7 @@ std::optional<PastRun> AttemptReplies::unfinished_run(const LeaseContext& contex
         superseded = superseded || other->age + context.config.timing.node_timeout < run->age;
       }
     }
+
     if (ended) continue;
     // Return the run despite `superseded` if a quorum lists it last: no later run has then held the
     // lock, and an entry that looks more recent is an earlier run whose release was delayed.

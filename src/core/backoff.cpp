@@ -55,6 +55,7 @@ void Backoff::join(LeaseContext& context, const AttemptReplies& replies, std::si
   const ServerState& state = context.servers[server];
   if (!replies.has_replied(context, server, ReplyCode::held)) return;
   if (queues_[server].is_requested || !state.is_up() || !state.is_idle()) return;
+
   queues_[server].is_requested = true;
   context.send(server, {.kind = RequestKind::queue,
                         .attempt = context.attempt,
@@ -77,6 +78,7 @@ void Backoff::on_notified(const LeaseContext& context, const Notified& notificat
     standby_until_ = context.now + kTurnDuration * notification.turns;
     return;
   }
+
   queues_.at(notification.server.get()).has_notified = true;
   const std::size_t count =
       context.count([this](std::size_t i) { return queues_[i].has_notified; });
@@ -90,6 +92,7 @@ std::optional<std::uint64_t> Backoff::max_ahead(const LeaseContext& context) con
   // Without notifications the waiters poll, and the queue does not determine their order.
   const auto is_subscribed = [this](std::size_t i) { return queues_[i].entry.subscribed; };
   if (context.count(is_subscribed) < context.quorum()) return std::nullopt;
+
   // Take the maximum, because a server may have missed a waiter that the others will serve first.
   std::uint64_t ahead = 0;
   for (const Queue& queue : queues_) ahead = std::max(ahead, queue.entry.ahead);
@@ -106,6 +109,7 @@ void Backoff::plan(const LeaseContext& context, const AttemptReplies& replies,
   const std::int64_t ahead = context.quorum_bound([this](std::size_t i) {
     return static_cast<std::int64_t>(std::min(queues_[i].entry.ahead, kMaxAhead));
   });
+
   const Duration interval = expects_notification ? queued_poll_interval_ : poll_interval_;
   TimePoint next = began_ + interval * std::min(ahead + 1, kMaxPollFactor);
   if (has_holder) {
@@ -137,6 +141,7 @@ void Backoff::plan(const LeaseContext& context, const AttemptReplies& replies,
     const TimePoint confirmation = give_up_at - max_age / 2;
     if (has_holder && began_ < confirmation - max_age / 4) next = std::min(next, confirmation);
   }
+
   end_ = std::min(next, retry.backoff_limit());
 }
 

@@ -8,6 +8,7 @@ void HolderEvidence::observe(const LeaseContext& context, const AttemptReplies& 
   const bool in_minority = report.reply_code == ReplyCode::held &&
                            replies.holder_count(context, report.holder.id) < context.quorum();
   if (in_minority && replies.max_holder_count(context) >= context.quorum()) return;
+
   // Keep the report only if it agrees with most servers on whether the job is paused, because some
   // may have missed a --pause or --resume.
   const std::size_t held = context.count(
@@ -19,6 +20,7 @@ void HolderEvidence::observe(const LeaseContext& context, const AttemptReplies& 
 
 void HolderEvidence::confirm(const LeaseContext& context, const AttemptReplies& replies) {
   if (replies.max_holder_count(context) < context.quorum()) return;
+
   std::vector<TimePoint> times;
   for (std::size_t i = 0; i < context.servers.size(); ++i) {
     if (!replies.has_replied(context, i, ReplyCode::held)) continue;
@@ -26,6 +28,7 @@ void HolderEvidence::confirm(const LeaseContext& context, const AttemptReplies& 
     times.push_back(report.received_at);
     if (replies.holder_count(context, report.holder.id) >= context.quorum()) confirmed_ = report;
   }
+
   // The evidence is as old as the oldest reply that is needed for a quorum.
   std::ranges::sort(times, std::greater());
   confirmed_at_ = std::max(confirmed_at_, times[context.quorum() - 1]);
@@ -44,12 +47,14 @@ bool HolderEvidence::is_among(const Starts& starts) const {
 bool HolderEvidence::awaits_start(const LeaseContext& context, const AttemptReplies& replies,
                                   const Starts& other_starts, bool had_recent_outage) const {
   if (!context.config.once || !latest_ || is_among(other_starts)) return false;
+
   const KeyHolder& holder = latest_->holder;
   const bool is_reservation =
       holder.notifies_next && !holder.is_running && !holder.is_retained && !holder.is_pause;
   // With one server, a start is recorded together with the key; with more, only after the vote.
   const bool may_be_starting = holder.is_running && context.servers.size() > 1;
   if (!is_reservation && !may_be_starting) return false;
+
   if (had_recent_outage) return true;
   // Allow the holder two node timeouts: one to read slow servers, and one to record its start.
   const Duration limit = context.config.timing.node_timeout * 2;
@@ -62,9 +67,11 @@ Refusal HolderEvidence::conclude(const LeaseContext& context, const AttemptRepli
   const bool is_recent = confirmed_at_ + max_evidence_age(context) >= end;
   if (is_recent && replies.is_held_by_other(context)) return Refusal::held;
   if (refusal == Refusal::unavailable) return Refusal::unavailable;
+
   // A running holder renews its key, but a pause or a retained lock ends when its TTL does.
   const bool has_expired = latest_ && (latest_->holder.is_pause || latest_->holder.is_retained) &&
                            !latest_->may_be_held(end);
+
   // Report a recently confirmed holder even after a split vote: the lock was only changing hands.
   if (is_recent && !has_expired) return was_held() ? Refusal::held : Refusal::contended;
   const bool is_stale = refusal == Refusal::held || refusal == Refusal::contended;

@@ -8,6 +8,7 @@ bool is_dropped(const Lease& lease, const Verdict& verdict) {
 
 std::optional<Start> unfinished_last_attempt(const Lease& lease, const Verdict& verdict) {
   if (verdict.ending != Ending::exhausted) return std::nullopt;
+
   // Check only the last updated start, which is listed first; the earlier ones have been reported
   // by their successors.
   const Starts starts = lease.other_starts();

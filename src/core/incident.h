@@ -31,6 +31,7 @@ Reporter select_reporter(const Reporter& candidate,
                          const std::vector<std::optional<Reporter>>& replies, std::size_t servers) {
   std::map<Reporter, std::size_t> votes;
   for (const std::optional<Reporter>& reply : replies) ++votes[reply.value_or(candidate)];
+
   for (const auto& [reporter, count] : votes) {
     if (count >= quorum_of(servers)) return reporter;
   }

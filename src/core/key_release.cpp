@@ -15,6 +15,7 @@ void KeyRelease::begin(LeaseContext& context, const OccurrenceProgress& occurren
                        TimePoint deadline, Duration linger) {
   deadline_ = deadline;
   linger_until_ = context.now + linger;
+
   // If any server may have our start, cancel it on all of them. One copy of a start counts, so
   // every quorum has to find the cancellation.
   const bool has_started = std::ranges::any_of(context.servers, &ServerState::may_have_start);
@@ -23,6 +24,7 @@ void KeyRelease::begin(LeaseContext& context, const OccurrenceProgress& occurren
     context.servers[i].schedule_retry(context.now);
     errors_[i].retryable = false;
   }
+
   send_due(context, occurrence);
 }
 
@@ -61,10 +63,12 @@ void KeyRelease::send(LeaseContext& context, const OccurrenceProgress& occurrenc
   Request request{.kind = RequestKind::release,
                   .attempt = follows_acquire ? state.pending()->attempt : state.key_attempt(),
                   .hand_over = hands_over_ || (follows_acquire && may_have_waiters)};
+
   if (request.attempt == context.attempt) {
     request.keep = kept_for(context.now);
     request.end = end_;
   }
+
   occurrence.add_to_release(context, server, request);
   context.send(server, std::move(request));
 }
@@ -89,13 +93,16 @@ bool KeyRelease::on_reply(LeaseContext& context, OwnKeys& keys, OccurrenceProgre
     }
     return false;
   }
+
   occurrence.confirm_release(reply);
   if (code == ReplyCode::granted || !keys[reply.server].is_ours) return false;
+
   // Do not report the key as lost if an earlier release, whose reply was lost, may have deleted it.
   // A release that keeps the lock taken deletes nothing.
   const bool was_kept = kept_for(context.now) > Duration() && code == ReplyCode::gone;
   const bool may_have_deleted_it = errors.retryable && !was_kept;
   if (may_have_deleted_it) return false;
+
   if (is_final_) context.record_reply(reply);
   keys.mark_lost(reply);
   return true;
@@ -125,6 +132,7 @@ bool KeyRelease::is_settled(const LeaseContext& context, const OwnKeys& keys,
     if (!is_lagging(context, i)) return false;
     is_any_needed = true;
   }
+
   if (!is_any_needed) return true;
   return released >= context.quorum() && is_result_recorded(context, occurrence) &&
          linger_until_ <= context.now;

@@ -24,6 +24,7 @@ Lease::Lease(const LeaseConfig& config, const Random& random)
 LeaseEffects Lease::step(TimePoint now, const LeaseInput& input) {
   RR_ASSERT(now >= context_.now);
   context_.now = now;
+
   // Check for expiry before handling the input, so that a late reply cannot revive the lease.
   if (state_ == State::holding) check_validity(valid_until());
   if (state_ != State::ended) std::visit([this](const auto& event) { on(event); }, input);
@@ -44,10 +45,12 @@ void Lease::begin_attempt() {
   retry_.count_attempt(now() - current_.replies.began());
   context_.attempt = next_attempt(context_.attempt, choose_slot(), config().slots);
   current_ = CurrentAttempt(now(), config().servers);
+
   for (std::size_t i = 0; i < config().servers; ++i) {
     context_.servers[i].on_attempt_began();
     send_acquire(i);
   }
+
   Vote::mark_overdue(vote_inputs());
   evaluate_vote();
 }
@@ -84,9 +87,11 @@ void Lease::on_acquire_reply(const CompletedRequest& reply) {
     if (ticket_ > 0) context_.servers[reply.server].on_waiter_returned();
   }
   if (!is_current) return;
+
   context_.record_reply(reply);
   current_.replies.mark_replied(reply.server);
   if (state_ == State::holding) current_.renewal.on_restore_reply(context_, current_.keys, reply);
+
   if (state_ != State::acquiring) return;
   current_.replies.add_vote(context_, reply);
   current_.keys.on_acquire_reply(context_, reply);
@@ -99,6 +104,7 @@ void Lease::evaluate_vote() {
   const VoteResult result = current_.vote.evaluate(vote_inputs());
   if (const auto* failure = std::get_if<FailedAttempt>(&result)) return fail_attempt(*failure);
   if (!std::holds_alternative<VoteWon>(result)) return;
+
   state_ = State::holding;
   const OwnKeys& keys = current_.keys;
   current_.renewal.start(context_, keys, current_.replies);
@@ -112,11 +118,13 @@ void Lease::fail_attempt(const FailedAttempt& failure) {
   const Refusal why = failure.why;
   retry_.on_failure(context_, failure, current_.replies, current_.keys, evidence_);
   occurrence_.set_exhausted(why == Refusal::exhausted);
+
   // The releases notify the next waiter if we had a quorum of keys, or if we stop waiting. After a
   // permanent error, give_up() sends such releases instead, but only if we are in a queue.
   const bool stops_waiting = retry_.give_up_at() <= now() || why == Refusal::already_done ||
                              why == Refusal::exhausted || why == Refusal::late;
   const bool hands_over = current_.keys.count() >= context_.quorum() || stops_waiting;
+
   // Wait for the releases for the node timeout, but only slightly beyond the end of --wait.
   const TimePoint last = std::max(retry_.give_up_at(), now()) + kFinalRollbackTimeout;
   begin_rollback(std::min(now() + config().timing.node_timeout, last), hands_over);
@@ -138,6 +146,7 @@ void Lease::finish_rollback() {
     context_.effects.emplace_back(Suspended{});
     return;
   }
+
   const bool sees_free_slot =
       config().slots > 1 &&
       current_.replies.free_slot_count(context_, choose_slot()) >= context_.quorum();
@@ -155,12 +164,14 @@ void Lease::give_up(Refusal why) {
     const TimePoint deadline = std::min(now(), retry_.give_up_at()) + kFinalRollbackTimeout;
     return begin_rollback(std::max(now(), deadline), /*hands_over=*/true);
   }
+
   state_ = State::ended;
   // For a nested run, `misconfigured` means that the servers do not have the outer run's key.
   if (why == Refusal::misconfigured && config().joins_outer_lease) why = Refusal::not_joined;
   if (why == Refusal::unavailable) why = explain_lasting_outage(context_);
   // Make last_held() the confirmed holder, which the report of a dropped occurrence names.
   if (why == Refusal::held || why == Refusal::contended) evidence_.prefer_confirmed();
+
   const std::optional<ServerReport>& report = last_held();
   context_.effects.emplace_back(GaveUp{.why = why,
                                        .seen_held = evidence_.may_be_held(now()),
@@ -179,11 +190,13 @@ void Lease::on(const TryAgain&) {
     RR_ASSERT(state_ == State::holding || state_ == State::lost);
     return fail_attempt({Refusal::unavailable, Retry::until_timeout, /*had_quorum=*/true});
   }
+
   // Without --wait, restart the timeout after a suspension. With it, the suspended time counts.
   if (!retry_.waits()) {
     retry_.start(context_);
     evidence_.restart();
   }
+
   if (retry_.give_up_at() <= now()) return finish_rollback();
   begin_attempt();
 }
@@ -195,6 +208,7 @@ void Lease::begin_backoff() {
   current_.release.set_hand_over(false);
   const Duration poll_interval =
       retry_.next_poll_interval(context_, current_.replies, current_.keys, evidence_);
+
   current_.backoff.emplace(context_, poll_interval, retry_.is_throttled());
   for (std::size_t i = 0; i < config().servers; ++i) join_queue(i);
   current_.backoff->plan(context_, current_.replies, retry_);
@@ -211,12 +225,14 @@ void Lease::on_queue_reply(const CompletedRequest& reply) {
   const bool has_new_holder = has_holder && reply.outcome.holder.token != report.holder.token;
   context_.record_reply(reply);
   if (!has_holder && reply.code() != ReplyCode::gone) return;
+
   ticket_ = std::max(ticket_, reply.outcome.queue_entry.ticket);
   rejoined_at_ = std::min(rejoined_at_, now());
   // Do not overwrite the report of a holder that is running our occurrence. Only the next attempt
   // can tell whether a new holder is running it too.
   if (has_holder && !is_held_for_occurrence())
     evidence_.observe(context_, current_.replies, report);
+
   if (state_ != State::backing_off) return;
   current_.backoff->set_entry(reply.server, reply.outcome.queue_entry);
   // Retry now if the holder has changed: the previous one may have completed our occurrence before
@@ -270,6 +286,7 @@ void Lease::on(const ClockJumped& jump) {
 
 void Lease::on(const Release& release) {
   if (state_ == State::releasing) return;
+
   TimePoint keep_until = TimePoint::past();
   if (state_ == State::holding || release.keep_until.is_never()) {
     keep_until = release.keep_until;
@@ -277,11 +294,13 @@ void Lease::on(const Release& release) {
     // The lease has expired, but keys that were set for --min-hold may still exist. Keep them.
     keep_until = std::min(release.keep_until, current_.renewal.hold_until());
   }
+
   std::optional<RunEnd> end = release.end;
   if (end) {
     end->lost_lock = state_ == State::lost && end->verdict.ending != Ending::lost;
     occurrence_.finish_start(context_, current_.replies, end->verdict);
   }
+
   state_ = State::releasing;
   current_.release.end_run(end, keep_until);
   // Wait for slow servers for up to a tenth of the run time, so that short runs are not delayed.
@@ -294,10 +313,12 @@ void Lease::on(const Release& release) {
 void Lease::on_release_reply(const CompletedRequest& reply) {
   if (current_.release.on_reply(context_, current_.keys, occurrence_, reply, waits_for_servers()))
     found_key_missing_ = true;
+
   // Count a failed release of our previous slot as the server's vote, since it gets no acquire.
   if (state_ == State::acquiring && !is_release_executed(reply.code()) &&
       has_other_slot(reply.server))
     current_.replies.mark_replied(reply.server);
+
   if (state_ != State::rolling_back || reply.outcome.holder.token.empty()) return;
   // Update the report from the reply, which names the holder and is newer than the last attempt.
   context_.servers[reply.server].on_holder_seen(reply);
@@ -313,6 +334,7 @@ void Lease::on(const Abandon&) {
 /// Ends the lease, and emits Released.
 void Lease::finish_releasing() {
   state_ = State::ended;
+
   const OwnKeys& keys = current_.keys;
   const std::size_t free =
       context_.count([this](std::size_t i) { return !context_.servers[i].may_have_key(); });
@@ -332,6 +354,7 @@ void Lease::on(const ServerLink& link) {
   if (!link.up && state_of(link.server).in_queue()) rejoined_at_ = TimePoint::never();
   context_.set_link(link);
   if (link.up) return;
+
   const std::size_t server = link.server.get();
   if (state_ == State::holding) current_.renewal.on_disconnect(context_, current_.keys, server);
   if (state_ == State::backing_off && current_.backoff->drop_entry(context_, server))
@@ -341,6 +364,7 @@ void Lease::on(const ServerLink& link) {
 void Lease::on(const ServerReply& server_reply) {
   const TimePoint valid_before = valid_until();
   const CompletedRequest reply = context_.complete(server_reply);
+
   if (reply.request.sets_key()) on_acquire_reply(reply);
   if (reply.request.kind == RequestKind::renew) on_renew_reply(reply);
   if (reply.request.kind == RequestKind::queue) on_queue_reply(reply);

@@ -40,6 +40,7 @@ void ServerState::on_sent(const PendingRequest& request) {
   std::optional<PendingRequest>& pending = is_release ? pending_release_ : pending_;
   RR_ASSERT(!pending);
   pending = request;
+
   if (is_up_) on_written(*pending, request.sent);
   if (request.kind == RequestKind::queue) in_queue_ = true;
   if (!is_release && report_.awaiting_since.is_never()) report_.awaiting_since = request.sent;
@@ -65,6 +66,7 @@ void ServerState::on_link(const ServerLink& link, TimePoint now) {
     if (pending_) pending_->written_at = TimePoint::never();
     return;
   }
+
   for (std::optional<PendingRequest>* request : {&pending_, &pending_release_}) {
     if (!request->has_value() || !(*request)->written_at.is_never()) continue;
     on_written(**request, now);
@@ -77,6 +79,7 @@ PendingRequest ServerState::on_reply(const ServerReply& reply, Attempt current, 
   std::optional<PendingRequest>& pending = is_release ? pending_release_ : pending_;
   RR_ASSERT(pending && pending->id == reply.request);
   const PendingRequest request = *std::exchange(pending, std::nullopt);
+
   const ReplyCode code = reply.outcome.reply_code;
   if (request.sets_key()) on_acquire_reply(request, code, now);
   if (is_release) on_release_reply(request, code);
@@ -142,6 +145,7 @@ void LeaseContext::send(std::size_t server, Request request) {
                          .sent = now,
                          .hand_over = request.hand_over};
   if (request.start) pending.start_state = request.start->state;
+
   servers[server].on_sent(pending);
   effects.emplace_back(Send{ServerIndex(server), std::move(request)});
 }

@@ -9,6 +9,7 @@ void OccurrenceProgress::add_to_vote(const LeaseContext& context, Request& reque
   request.reads_only = is_acquire && context.is_late();
   // Have the server refuse the lock if --attempts is used up: even a brief hold blocks other runs.
   if (!ignores_server_counts_) request.max_starts = context.config.max_starts;
+
   const bool records_start = !is_acquire || (context.servers.size() == 1 && !request.reads_only);
   if (records_start) request.start = {.run = context.config.id, .attempt = request.attempt};
 }
@@ -16,10 +17,12 @@ void OccurrenceProgress::add_to_vote(const LeaseContext& context, Request& reque
 void OccurrenceProgress::add_to_release(const LeaseContext& context, std::size_t server,
                                         Request& request) const {
   if (!context.config.once) return;
+
   // Notify all waiters once the occurrence has succeeded or used up --attempts. In the latter case,
   // even a run that did not start does so, because the last run may have died before its release.
   const bool has_succeeded = result_ && result_->state == Start::State::succeeded;
   request.notifies_all = has_succeeded ? !has_result_[server] : is_exhausted_;
+
   const std::optional<PendingRequest>& pending = context.servers[server].pending();
   const bool follows_start = pending && pending->start_state;
   if (!needs_record(context, server) && !follows_start) return;
@@ -33,6 +36,7 @@ void OccurrenceProgress::read_record(LeaseContext& context, std::size_t server,
     return start.run == context.config.id && start.state == Start::State::running;
   };
   context.servers[server].on_record_read(std::ranges::any_of(starts, is_our_start));
+
   // Accept a success from a single server, even in a reply to an earlier attempt: it is final.
   if (const Start* const success = find_success(starts)) {
     has_result_[server] = true;
@@ -50,6 +54,7 @@ void OccurrenceProgress::finish_start(const LeaseContext& context, const Attempt
   if (!context.config.once) return;
   // Set no result if COMMAND was not executed: the start is cancelled, and another host may try.
   if (verdict.ending == Ending::not_executable || verdict.ending == Ending::not_started) return;
+
   result_ = {.run = context.config.id,
              .attempt = context.attempt,
              .state = verdict.is_success() ? Start::State::succeeded : Start::State::failed,

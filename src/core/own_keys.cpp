@@ -8,6 +8,7 @@ void OwnKeys::on_acquire_reply(LeaseContext& context, const CompletedRequest& re
   // lease is confirmed. An acquire is refused, as the restart may have erased a contender's key.
   if (reply.code() == ReplyCode::below_min_uptime) key.missing_at = reply.request.sent;
   if (reply.code() != ReplyCode::granted) return;
+
   ServerState& server = context.servers[reply.server];
   // No release may be pending, because it would delete the key that was just granted.
   RR_ASSERT(!server.pending_release());

@@ -23,6 +23,7 @@ void Renewal::start(LeaseContext& context, const OwnKeys& keys, const AttemptRep
   const LeaseConfig& config = context.config;
   round_began_ = replies.began();
   next_round_at_ = round_began_ + config.timing.renew_interval;
+
   for (std::size_t i = 0; i < context.servers.size(); ++i) {
     ServerState& server = context.servers[i];
     server.cancel_retry();
@@ -41,6 +42,7 @@ void Renewal::start(LeaseContext& context, const OwnKeys& keys, const AttemptRep
       server.schedule_retry(context.now + context.error_backoff());
     }
   }
+
   if (config.min_hold <= config.timing.ttl) return;
   hold_until_ = context.now + config.min_hold;
   // A vote on several servers sets the keys only for the TTL. Extend them to --min-hold before
@@ -58,15 +60,18 @@ void Renewal::send_due(LeaseContext& context, const OwnKeys& keys) {
     round_began_ = now;
     next_round_at_ = now + context.config.timing.renew_interval;
   }
+
   for (std::size_t i = 0; i < context.servers.size(); ++i) {
     ServerState& server = context.servers[i];
     if (!accepts_request(server)) continue;
+
     const OwnKeys::Key& key = keys[i];
     std::uint64_t& last_round = key.is_ours ? progress_[i].renewed_in : progress_[i].restored_in;
     const bool awaits_confirmations = !key.is_ours && key.missing_at > TimePoint::past() &&
                                       !is_retaking() && !is_confirmed(context, keys, i);
     const bool is_due = server.retry_at() <= now || (last_round < round_ && !awaits_confirmations);
     if (!is_due) continue;
+
     last_round = round_;
     server.cancel_retry();
     context.send(i, {.kind = key.is_ours ? RequestKind::renew : restore_kind(context, keys, i),
@@ -165,6 +170,7 @@ void Renewal::schedule_retry(LeaseContext& context, const OwnKeys& keys, std::si
   const int doublings = std::min(progress_[server].errors++, max_doublings);
   Duration delay = context.error_backoff();
   if (is_confirmed(context, keys, server)) delay = delay * (std::int64_t{1} << doublings);
+
   const TimePoint when = context.now + delay;
   state.schedule_retry(when < next_round_at_ ? when : TimePoint::never());
 }
@@ -180,10 +186,12 @@ std::optional<Loss> Renewal::check_validity(LeaseContext& context, OwnKeys& keys
     if (until != before) context.effects.emplace_back(Extended{until});
     return std::nullopt;
   }
+
   // Report an expiry if the lease had ended before this input. Otherwise a lost key has ended it.
   if (before <= context.now && !is_retaking()) return Loss::expired;
   const Loss loss = keys.cause_of_loss();
   if (loss == Loss::foreign || !context.config.retakes) return loss;
+
   if (!is_retaking()) {
     // Begin a retake, which must succeed within the previous validity. It increments the fencing
     // counter by one, so a larger increase means that another run has held the lock in between.

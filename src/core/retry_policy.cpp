@@ -78,6 +78,7 @@ void RetryPolicy::on_failure(const LeaseContext& context, const FailedAttempt& f
   const Retry retry = failure.retry;
   refusal_ = failure.why;
   vote_duration_ = now - replies.began();
+
   failing_since_ = retry == Retry::briefly ? std::min(failing_since_, now) : TimePoint::never();
   TimePoint last = give_up_at_ - kLastAttemptGrace;
   if (retry == Retry::until_outage_limit) last = std::min(last, outage_deadline_);
@@ -90,10 +91,12 @@ void RetryPolicy::on_failure(const LeaseContext& context, const FailedAttempt& f
   const bool is_outage = waits_for_servers(now);
   if (is_outage) has_seen_outage_ = true;
   recovered_at_ = is_outage ? TimePoint::never() : std::min(recovered_at_, now);
+
   if (breaks_tie(context, evidence)) {
     skips_backoff_ = ++ties_ <= kMaxQuickTies && wins_tie(context, replies, keys);
     return;
   }
+
   // Retry at once after a stall of the servers, so that all hosts compete at the same time. With
   // random delays, one host could finish a short job before another retries and runs it again. An
   // occurrence cannot be repeated like that, so during an outage such a run backs off to spare the
@@ -110,6 +113,7 @@ NextStep RetryPolicy::decide(const LeaseContext& context, const AttemptReplies& 
   // Check for a success of the occurrence again, because a reply may have arrived in the rollback.
   if (occurrence.result() && refusal_ != Refusal::misconfigured) refusal_ = Refusal::already_done;
   if (is_definite(refusal_)) return refusal_;
+
   if (fallback_at_ <= context.now) {
     if (takes_fallback(context, evidence)) return Refusal::unavailable;
     fallback_at_ = TimePoint::never();
@@ -135,6 +139,7 @@ NextStep RetryPolicy::decide(const LeaseContext& context, const AttemptReplies& 
   const bool is_conclusive = (why == Refusal::held || why == Refusal::contended) && !awaits_start;
   const bool may_continue = (waits_ || may_retry()) && context.now < outage_deadline_;
   if (is_conclusive || !may_continue) return why;
+
   // It is unknown whether the job runs, so retry until the outage limit, as if without --wait.
   waits_ = false;
   give_up_at_ = std::max(give_up_at_, outage_deadline_ + kLastAttemptGrace);
@@ -168,9 +173,11 @@ Duration RetryPolicy::next_poll_interval(const LeaseContext& context, const Atte
   Duration backoff = delay_.next(context.random);
   if (!waits_ && backoff > kMaxQuickBackoff)
     backoff = random_between(context.random, kMaxQuickBackoff / 2, kMaxQuickBackoff);
+
   if (!breaks_tie(context, evidence))
     return waits_for_servers(context.now) ? std::max(backoff, outage_backoff(context)) : backoff;
   if (wins_tie(context, replies, keys)) return backoff;
+
   Duration round_trip = kMinTieRoundTrip;
   for (const ServerState& server : context.servers)
     round_trip = std::clamp(server.report().round_trip, round_trip, kMaxTieRoundTrip);

@@ -43,6 +43,7 @@ void StopSequence::on(const GuardTick& tick) {
     effects_.push_back(StopEffect::report_stop_deadline);
     stop_by(kill_deadline(tick.deadlines));
   }
+
   switch (state_) {
     case State::guarding:
     case State::ending_leftovers:
@@ -97,6 +98,7 @@ void StopSequence::on(const TreeStatus& status) {
   if (const TimePoint began = std::exchange(round_began_, TimePoint::never()); began <= now_) {
     next_round_ = std::max(next_round_, now_ + (now_ - began));
   }
+
   // Finish once the session is empty. After a stop the whole tree must be empty, because any
   // remaining process could outlive the lease.
   const bool normal_exit = state_ == State::guarding || state_ == State::ending_leftovers;
@@ -115,6 +117,7 @@ void StopSequence::handle_leftovers() {
   if (leftovers_since_.is_never()) leftovers_since_ = now_;
   const Duration delay = leftover_ == Leftover::wait ? kWaitReportDelay : kLeftoverDelay;
   if (now_ - leftovers_since_ < delay || std::exchange(leftovers_reported_, true)) return;
+
   effects_.push_back(StopEffect::report_leftovers);
   switch (leftover_) {
     case Leftover::wait:

@@ -69,10 +69,12 @@ bool Supervision::has_command() const {
 
 void Supervision::on(const Granted& granted) {
   if (state_ != State::waiting) return;  // a signal ended the wait: invariant (1)
+
   state_ = State::running;
   granted_at_ = now_;
   valid_until_ = granted.valid_until;
   pending_ = {};
+
   const Deadlines deadlines = deadlines_for(granted.valid_until, config_.timing);
   deadlines_ = config_.outlives_lease ? Deadlines{} : deadlines;
   start_by_ = deadlines.stop;
@@ -82,6 +84,7 @@ void Supervision::on(const Granted& granted) {
 void Supervision::on(const Extended& extended) {
   // Publish no new deadlines after a loss; the guard would ignore later ones anyway.
   if (!has_command() || lost_) return;
+
   valid_until_ = extended.valid_until;
   if (!config_.outlives_lease) {
     const Deadlines fresh = deadlines_for(extended.valid_until, config_.timing);
@@ -95,8 +98,10 @@ void Supervision::on(const Extended& extended) {
 void Supervision::on(const Lost& lost) {
   valid_until_ = TimePoint::past();
   if (!has_command() || lost_ || config_.outlives_lease) return;
+
   lost_ = true;
   if (state_ == State::running) state_ = State::stopping;
+
   // On expiry the guard's deadlines have already passed. After a proven loss another run may hold
   // the lock, so stop COMMAND now and allow only the grace period.
   if (lost.why == Loss::expired) return;
@@ -108,9 +113,11 @@ void Supervision::on(const Lost& lost) {
 void Supervision::on(const GaveUp& gave_up) {
   if (state_ != State::waiting) return;
   verdict_ = {.ending = ending_of(gave_up)};
+
   const bool unusable = gave_up.why == Refusal::unavailable || gave_up.why == Refusal::denied;
   if (!unusable || gave_up.seen_held || gave_up.late || !config_.runs_unlocked)
     return finish(verdict_);
+
   state_ = State::running;
   unlocked_ = true;
   effects_.emplace_back(Spawn{});
@@ -139,8 +146,10 @@ void Supervision::on(const StartDeclined&) {
     release({.ending = Ending::interrupted, .value = early_signal_}, kShortReleaseTimeout);
     return;
   }
+
   // A start without the lock is declined only if the run is late. Report why it had no lock.
   if (unlocked_) return finish(verdict_);
+
   // Wait for the lock again. COMMAND has not run, so a lost lease does not count as a loss.
   state_ = State::waiting;
   lost_ = false;
@@ -157,6 +166,7 @@ void Supervision::on(const StartFailed& failed) {
 void Supervision::on(const CommandEnded& ended) {
   if (!has_command()) return;
   status_ = ended.status;
+
   // After a hangup of the terminal, send HUP to the processes that COMMAND leaves behind. The
   // kernel would do so when the session leader exits, but if that is the runner, it waits for them.
   if (hung_up_) effects_.emplace_back(Forward{SIGHUP, Recipient::session});
@@ -202,10 +212,12 @@ void Supervision::on(const GuardDied&) {
 void Supervision::on(const Tick&) {
   if (!has_command()) return;
   if (state_ == State::running && pending_.until <= now_) perform_pending();
+
   if (guard_overdue_at() <= now_) {
     guard_killed_ = true;
     effects_.emplace_back(KillGuard{});
   }
+
   if (max_run_reached_ || max_run_at_ > now_) return;
   max_run_reached_ = true;
   if (state_ != State::running) return;
@@ -230,10 +242,12 @@ void Supervision::stop_tree(bool signal) {
 
 void Supervision::release(Verdict verdict, Duration limit) {
   if (unlocked_) return finish(verdict);
+
   verdict_ = verdict;
   // A signal that interrupted the run counts as the first, so the next one abandons the release.
   signalled_in_release_ = verdict.ending == Ending::interrupted;
   state_ = State::releasing;
+
   // If the lock is to stay taken, allow more time for a briefly unavailable server.
   const TimePoint kept = keep_until();
   if (kept > now_ && verdict.ending == Ending::command_exited) limit = kKeepTimeout;
@@ -241,6 +255,7 @@ void Supervision::release(Verdict verdict, Duration limit) {
   const bool urgent = lost_ || stop_requested_ || verdict.ending == Ending::interrupted ||
                       verdict.ending == Ending::survivors;
   if (!urgent) limit = std::max(limit, valid_until_ - now_);
+
   // The history records a COMMAND that failed to start, but not one that a signal cancelled.
   std::optional<RunEnd> end;
   if (verdict.ending != Ending::interrupted) end = {.verdict = verdict, .took = now_ - granted_at_};
@@ -373,8 +388,10 @@ void Supervision::forward_signal(const SignalArrived& signal) {
   if (signal.number == SIGCONT) return handle_sigcont(signal);
   // Do not echo a signal back to the process tree that sent it.
   if (signal.from_tree) return;
+
   if (requests_termination(signal.number)) stop_requested_ = true;
   if (status_) return forward_to_leftovers(signal);
+
   // Report the signal in the verdict, unless it comes from a key press, which interactive programs
   // handle without exiting.
   if (requests_termination(signal.number) && !signal.from_kernel) forwarded_signal_ = signal.number;
@@ -382,6 +399,7 @@ void Supervision::forward_signal(const SignalArrived& signal) {
   if (!started_ && terminates_by_default(signal.number)) early_signal_ = signal.number;
   if (started_ && requests_termination(signal.number)) effects_.emplace_back(AdoptDescendants{});
   if (signal.delivered_to_command) return;
+
   switch (signal.number) {
     case SIGTERM:
     case SIGINT:

@@ -34,6 +34,7 @@ TimePoint overdue_at(const LeaseContext& context, const AttemptReplies& replies,
   const std::optional<PendingRequest>& awaited =
       server.pending() ? server.pending() : server.pending_release();
   if (!awaited || server.report().overdue) return TimePoint::never();
+
   const Timing& timing = context.config.timing;
   if (!timing.strict_node_timeout && replies.reply_count() == 0) {
     // No server has replied, so a new attempt would be no faster. Give up just before the
@@ -41,12 +42,14 @@ TimePoint overdue_at(const LeaseContext& context, const AttemptReplies& replies,
     // the acquire.
     return awaited->written_at + timing.initial_connect_limit() * 19 / 20;
   }
+
   const auto timeout = [&timing](Duration observed) {
     if (timing.strict_node_timeout) return timing.node_timeout;
     return std::clamp(observed * 2, timing.node_timeout, timing.renew_interval);
   };
   if (!awaited->written_at.is_never())
     return awaited->written_at + timeout(server.report().round_trip);
+
   // The server is still connecting. Do not wait long if a contender may need the keys that we have.
   if (replies.max_holder_count(context) > 0)
     return awaited->sent + timeout(server.report().latency);
@@ -102,15 +105,18 @@ bool is_free_too_late(const Vote::View& in) {
 std::optional<FailedAttempt> check_occurrence(const Vote::View& in) {
   const LeaseContext& context = in.context;
   if (in.occurrence.result()) return {{Refusal::already_done, Retry::never}};
+
   // --attempts counts as used up only if the holders are known, because an unfinished start may
   // still succeed while its run holds the lock. A pause hides the holder.
   const bool is_free = in.keys.count() >= context.quorum() || is_free_too_late(in);
   const bool knows_holders =
       is_free || (in.replies.record_count() >= context.quorum() && paused_count(context) == 0);
+
   std::vector<std::string> holders;
   for (std::size_t i = 0; i < context.servers.size() && !is_free; ++i) {
     if (in.replies.has_replied(i)) holders.push_back(context.servers[i].report().holder.id);
   }
+
   const Starts starts = in.occurrence.other_starts(context, in.replies);
   if (knows_holders && is_exhausted(starts, context.config.max_starts, holders)) {
     // Retry after an outage: a run whose reply was lost may still cancel or complete its start.
@@ -120,6 +126,7 @@ std::optional<FailedAttempt> check_occurrence(const Vote::View& in) {
       return {{Refusal::unavailable, Retry::until_timeout, /*had_quorum=*/true}};
     return {{Refusal::exhausted, Retry::never}};
   }
+
   if (is_free_too_late(in)) return {{Refusal::late, Retry::never}};
   return std::nullopt;
 }
@@ -132,14 +139,17 @@ bool may_reach_quorum(const Vote::View& in) {
   const auto is_within_reach = [&](std::size_t count) {
     return count < quorum && count + outstanding >= quorum;
   };
+
   const bool may_be_exhausted = in.replies.reply_count(context, ReplyCode::finished) > 0 &&
                                 is_within_reach(in.replies.record_count());
+
   // After one permanent error, wait for the others. Otherwise a wrong password would be taken for
   // an outage whenever one server is down.
   const std::size_t usable = in.replies.usable_count(context);
   const bool has_permanent_error = usable < context.servers.size();
   const bool may_be_denied =
       has_permanent_error && usable >= quorum && usable - outstanding < quorum;
+
   return is_within_reach(in.keys.count()) ||
          is_within_reach(in.replies.max_holder_count(context)) || may_be_exhausted || may_be_denied;
 }
@@ -151,6 +161,7 @@ bool may_be_held_on_unreachable(const Vote::View& in) {
     return report.holder.token.empty() || report.holder.token != report.previous_holder;
   };
   if (count_held(in, has_changed) > 0) return false;
+
   const std::size_t unknown = in.context.count([&in](std::size_t i) {
     return !in.keys[i].is_ours && !in.replies.has_replied(in.context, i, ReplyCode::held);
   });
@@ -182,6 +193,7 @@ Retry retry_for_errors(const Vote::View& in) {
       }
     }
   }
+
   if (expected >= context.quorum()) return Retry::until_timeout;
   if (expected + failing >= context.quorum()) return Retry::briefly;
   const bool may_recover = in.replies.usable_count(context) >= context.quorum();
@@ -201,13 +213,16 @@ FailedAttempt explain_lost_vote(const Vote::View& in) {
   if (in.replies.max_holder_count(context) >= context.quorum())
     return {in.replies.is_held_by_other(context) ? Refusal::held : Refusal::contended,
             Retry::until_timeout};
+
   const std::size_t blocking = context.blocking_count();
   if (count(ReplyCode::misconfigured) >= blocking) return {Refusal::misconfigured, Retry::never};
   if (count(ReplyCode::refused) >= blocking) return {Refusal::denied, Retry::never};
+
   const std::size_t finished = count(ReplyCode::finished);
   if (in.keys.count() + count(ReplyCode::held) + finished < context.quorum())
     return {Refusal::unavailable, retry_for_errors(in)};
   if (is_refused_by_server_counts(in)) return {Refusal::split, Retry::until_timeout};
+
   // The vote is split only if another key may be a contender's. A pause or a retained lock, even on
   // one server, is a reason not to run.
   const auto may_be_contender = [](const ServerReport& report) {
@@ -237,9 +252,11 @@ VoteResult Vote::evaluate(const Inputs& in) {
     mark_duplicates(in.context, in.replies);
     return FailedAttempt{Refusal::misconfigured, Retry::never};
   }
+
   limit_wait_for_records(view);
   if (waits_for_records(view)) return VoteUndecided{};
   if (const std::optional<FailedAttempt> failure = check_occurrence(view)) return *failure;
+
   const Duration elapsed = in.context.now - in.replies.began();
   if (in.keys.count() >= in.context.quorum()) {
     if (holder_outlasts_ttl(view)) return FailedAttempt{Refusal::unconfirmed, Retry::until_timeout};
@@ -250,6 +267,7 @@ VoteResult Vote::evaluate(const Inputs& in) {
     if (waits_for_stragglers(view)) return VoteUndecided{};
     return agree_on_fence(in);
   }
+
   if (may_reach_quorum(view)) return VoteUndecided{};
   // The vote is lost. A waiter joins only the queues of servers that have replied, so it gives the
   // slow ones as much time as the attempt has taken, up to kMaxStragglerWait.
@@ -258,6 +276,7 @@ VoteResult Vote::evaluate(const Inputs& in) {
     begin_wait_for_stragglers(in.context.now, elapsed);
     if (waits_for_stragglers(view)) return VoteUndecided{};
   }
+
   const FailedAttempt failure = explain_lost_vote(view);
   // In the next attempt, let the servers grant the key regardless of their counts.
   if (failure.why == Refusal::split && is_refused_by_server_counts(view))
@@ -273,6 +292,7 @@ VoteResult Vote::agree_on_fence(const Inputs& in) {
   const LeaseContext& context = in.context;
   in.keys.adopt_highest_counter();
   const FencingToken fence = in.keys.fence();
+
   std::size_t agreeing = 0;
   std::size_t outstanding = 0;
   for (std::size_t i = 0; i < context.servers.size(); ++i) {
@@ -288,8 +308,10 @@ VoteResult Vote::agree_on_fence(const Inputs& in) {
     }
     if ((server.pending() || !in.replies.has_replied(i)) && !server.report().overdue) ++outstanding;
   }
+
   if (agreeing + outstanding < context.quorum()) return kInconclusive;
   if (agreeing < context.quorum()) return VoteUndecided{};
+
   // COMMAND starts only if the first renewal is due before it would have to be stopped.
   const TimePoint stop = deadlines_for(in.keys.valid_until(), context.config.timing).stop;
   if (stop - context.now < context.config.timing.renew_interval) return kInconclusive;
@@ -303,6 +325,7 @@ void Vote::limit_wait_for_records(const View& in) {
   const LeaseContext& context = in.context;
   const bool is_done = in.occurrence.result().has_value();
   if (!is_done && in.replies.record_count() < context.quorum()) return;
+
   Duration limit = context.config.timing.node_timeout;
   if (is_done || in.replies.is_held_by_other(context))
     limit = std::min(context.config.timing.max_linger(), (in.retry.give_up_at() - context.now) / 2);
