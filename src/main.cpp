@@ -50,6 +50,7 @@ int report_usage_error(const cli::UsageError& error) {
   if (error.json) log.enable_json("");
   for (const auto& [level, text] : error.warnings) log.write(level, text);
   log.error(error.message);
+
   const report::RunResult result{{core::Ending::misconfigured}, {error.code}};
   if (error.run) report::write_report_files(*error.run, result, log);
   return error.code;
@@ -87,12 +88,15 @@ int perform_action(const config::Config& config, const os::InheritedSignals& sig
     log.error(tls.error().message);
     return config::kExitConfig;
   }
+
   // Unblock the signals, so that ^C ends the action.
   os::restore_signals(signals);
   ::signal(SIGPIPE, SIG_IGN);
+
   // Warn about the default server, except for --check, which reports it with its findings.
   if (config.servers.is_default && config.action != config::Action::check)
     report::warn_about_default_server(log);
+
   client::BatchClient client(config.servers, config.lock.timing, tls.value().get(), signals);
   return report::flush_stdout(call_action(config, client, log), log);
 }
@@ -101,11 +105,14 @@ config::ProcessExit parse_and_dispatch(int argc, char** argv) {
   // Keep passwords out of core dumps. exec resets this flag, so COMMAND can still dump core.
   ::prctl(PR_SET_DUMPABLE, 0, 0, 0, 0);
   os::reserve_standard_descriptors();
+
   // Parse before blocking the signals, so that ^C can end the wait for a configuration from a pipe.
   const std::vector<std::string> arguments(argv + (argc > 0 ? 1 : 0), argv + argc);
   const auto parsed = cli::parse_options(arguments, config::get_process_env);
+
   const os::InheritedSignals signals = os::block_signals();
   const guard::SavedEnvironment environment = guard::hide_passwords(argc, argv, environ);
+
   if (const auto* what = std::get_if<cli::Information>(&parsed)) return {print_information(*what)};
   if (const auto* error = std::get_if<cli::UsageError>(&parsed))
     return {report_usage_error(*error)};
@@ -133,6 +140,7 @@ int main(int argc, char** argv) {
     Log log("redlock-run", LogLevel::error);
     end.code = report::log_exception(error, log);
   }
+
   if (end.signal != 0) os::exit_with_signal(end.signal);
   // All output has been flushed, so skip the exit handlers.
   ::_exit(end.code);

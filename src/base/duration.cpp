@@ -58,12 +58,14 @@ std::optional<Duration> take_part(std::string_view& text, bool is_first) {
     if (!digits) return std::nullopt;
     whole = *digits;
   }
+
   std::string_view fraction;
   if (!text.empty() && text.front() == '.') {
     text.remove_prefix(1);
     fraction = take_digits(text);
     if (fraction.empty()) return std::nullopt;
   }
+
   const std::string_view name = text.substr(0, text.find_first_of("0123456789."));
   std::int64_t unit_ns = 0;
   if (name.empty()) {
@@ -74,6 +76,7 @@ std::optional<Duration> take_part(std::string_view& text, bool is_first) {
     if (in_comma_list(trim_blanks(name), unit.names)) unit_ns = unit.ns;
   }
   if (unit_ns == 0) return std::nullopt;
+
   text.remove_prefix(name.size());
   return Duration::nanoseconds(whole) * unit_ns + fraction_of_unit(fraction, unit_ns);
 }
@@ -84,6 +87,7 @@ std::optional<Duration> parse_duration(std::string_view text) {
   text = trim_blanks(text);
   if (text == "inf" || text == "infinity") return Duration::infinite();
   if (text.empty()) return std::nullopt;
+
   Duration sum;
   bool first = true;
   while (!text.empty()) {
@@ -98,6 +102,7 @@ std::optional<Duration> parse_duration(std::string_view text) {
 
 std::string format_duration(Duration duration) {
   if (duration.is_infinite()) return "ever";
+
   const std::int64_t ms = duration.ms();
   const std::int64_t s = ms / 1000;
   if (ms < 1000) return fmt::format("{}ms", ms);

@@ -54,6 +54,7 @@ std::string read_symlink(const std::string& path) {
 
 std::vector<std::string> program_paths(const std::string& name, const char* search_path) {
   if (name.find('/') != std::string::npos) return {name};
+
   // An empty element, even the last, is the working directory.
   const std::string directories =
       std::string(search_path == nullptr ? "/bin:/usr/bin" : search_path) + ':';
@@ -83,12 +84,14 @@ Result<std::string> read_small_file(const std::string& path, std::size_t max_byt
   // Use O_NONBLOCK, because opening a pipe without a writer would block.
   const UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY));
   if (!file) return Error{std::strerror(errno)};
+
   std::string text;
   std::array<char, 4096> buffer{};
   for (;;) {
     if (!wait_readable(file.get(), Duration()) &&
         !wait_readable(file.get(), read_timeout(file.get())))
       return Error{"timed out waiting for data"};
+
     const ssize_t got = ::read(file.get(), buffer.data(), buffer.size());
     if (got < 0 && (errno == EINTR || errno == EAGAIN)) continue;
     if (got < 0) return Error{std::strerror(errno)};
@@ -101,14 +104,17 @@ Result<std::string> read_small_file(const std::string& path, std::size_t max_byt
 Result<LibraryFile> prepare_library_file(const std::string& path) {
   struct stat file{};
   if (::stat(path.c_str(), &file) != 0) return LibraryFile{path, {}};
+
   if (S_ISREG(file.st_mode)) {
     if (file.st_size > static_cast<off_t>(kMaxLibraryFileBytes))
       return too_large(kMaxLibraryFileBytes);
     return LibraryFile{path, {}};
   }
   if (!S_ISFIFO(file.st_mode)) return Error{"not a regular file or pipe"};
+
   const Result<std::string> content = read_small_file(path, kMaxLibraryFileBytes);
   if (!content.ok()) return content.error();
+
   UniqueFd copy(::memfd_create("pipe", MFD_CLOEXEC));
   const std::string& text = content.value();
   const ssize_t written = copy ? ::write(copy.get(), text.data(), text.size()) : -1;

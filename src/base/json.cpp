@@ -22,6 +22,7 @@ std::string escape_code_point(std::uint32_t code_point) {
 std::string json_string(std::string_view text) {
   constexpr std::string_view kSpecial = "\"\\\b\f\n\r\t";
   constexpr std::string_view kLetters = "\"\\bfnrt";
+
   std::string json = "\"";
   while (!text.empty()) {
     const Utf8Character character = first_character(text);

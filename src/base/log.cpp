@@ -97,6 +97,7 @@ std::string Log::format_json(LogLevel level, std::string_view text) const {
   const std::time_t now = std::time(nullptr);
   std::tm parts{};
   if (::gmtime_r(&now, &parts) != nullptr) std::strftime(time, sizeof time, "%FT%TZ", &parts);
+
   std::string json;
   do {
     JsonObject line;
@@ -113,6 +114,7 @@ std::string Log::format_line(LogLevel level, std::string_view text) const {
   static constexpr const char* kSyslogPriorities[] = {"<3>", "<4>", "<6>", "<7>"};
   std::string line = to_journal_ ? kSyslogPriorities[static_cast<std::size_t>(level)] : "";
   line += sanitize(name_ ? format_json(level, text) : prefix_ + std::string(text));
+
   const std::size_t room = kMaxLineBytes - 1 - (status_shown_ ? kClearLine.size() : 0);
   line.resize(std::min(line.size(), room));
   return line + '\n';
@@ -122,6 +124,7 @@ bool Log::write_backlog() {
   while (!kept_errors_.empty() && try_write(kept_errors_.front())) kept_errors_.pop_front();
   if (!kept_errors_.empty()) return false;
   if (dropped_ == 0) return true;
+
   const std::string warning =
       fmt::format("{} earlier lines were dropped: stderr was not being read", dropped_);
   if (try_write(format_line(LogLevel::warning, warning))) dropped_ = 0;
@@ -131,8 +134,10 @@ bool Log::write_backlog() {
 void Log::write(LogLevel level, std::string_view text) {
   if (!is_enabled(level)) return;
   const int saved_errno = errno;
+
   std::string line = format_line(level, text);
   if (std::exchange(status_shown_, false)) line.insert(0, kClearLine);
+
   if (!write_backlog() || !try_write(line)) {
     if (level == LogLevel::error) {
       kept_errors_.push_back(std::move(line));
@@ -140,18 +145,22 @@ void Log::write(LogLevel level, std::string_view text) {
       ++dropped_;
     }
   }
+
   // The oldest error is dropped, because the latest ones explain how the run has ended.
   if (kept_errors_.size() > kMaxKeptErrors) {
     kept_errors_.pop_front();
     ++dropped_;
   }
+
   errno = saved_errno;
 }
 
 void Log::show_status(std::string_view text) {
   if (name_ || (text.empty() && !status_shown_)) return;
+
   winsize window{};
   const bool known = ::ioctl(STDERR_FILENO, TIOCGWINSZ, &window) == 0 && window.ws_col > 1;
+
   std::string line(kClearLine);
   if (!text.empty()) {
     const std::string shown = sanitize(prefix_ + std::string(text));
@@ -160,6 +169,7 @@ void Log::show_status(std::string_view text) {
     const std::size_t comma = shown.size() > width ? shown.rfind(", ", width) : shown.size();
     line += shown.substr(0, comma == std::string::npos ? width : comma);
   }
+
   if (try_write(line)) status_shown_ = !text.empty();
 }
 

@@ -15,6 +15,7 @@ std::string printable(std::string_view text, std::size_t limit) {
     const bool is_escaped = character.bytes == 0 || is_control(character.code_point);
     const std::size_t length = is_escaped ? 1 : character.bytes;
     result += is_escaped ? escaped_byte(text.front()) : std::string(text.substr(0, length));
+
     if (result.size() > limit) {
       result.resize(cut);
       return result.append(kEllipsis.substr(0, limit - cut));
@@ -33,8 +34,10 @@ std::string printable(Duration duration) {
 Utf8Character first_character(std::string_view text) {
   const auto first = static_cast<unsigned char>(text.front());
   if (first < 0x80) return {.bytes = 1, .code_point = first};
+
   const std::size_t length = first >= 0xF0 ? 4 : first >= 0xE0 ? 3 : 2;
   if (first < 0xC2 || first > 0xF4 || text.size() < length) return {};
+
   std::uint32_t code_point = first & (0xFFU >> (length + 1));
   for (std::size_t i = 1; i < length; ++i) {
     const auto byte = static_cast<unsigned char>(text[i]);
@@ -42,6 +45,7 @@ Utf8Character first_character(std::string_view text) {
     if (!is_continuation) return {};
     code_point = (code_point << 6U) | (byte & 0x3FU);
   }
+
   const bool overlong =
       (length == 3 && code_point < 0x800) || (length == 4 && code_point < 0x10000);
   const bool surrogate = code_point >= 0xD800 && code_point <= 0xDFFF;

@@ -47,8 +47,10 @@ int Controller::start(const ExecArguments& command, const core::Deadlines& deadl
   if (::socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) != 0) return errno;
   link_.reset(ends[0]);
   UniqueFd guard_end(ends[1]);
+
   stop_timer_ = os::make_timer();
   if (!stop_timer_) return errno;
+
   void* const memory = ::mmap(nullptr, sizeof(SharedPage), PROT_READ | PROT_WRITE,
                               MAP_SHARED | MAP_ANONYMOUS, -1, 0);
   if (memory == MAP_FAILED) return errno;
@@ -57,8 +59,10 @@ int Controller::start(const ExecArguments& command, const core::Deadlines& deadl
   page_->kill_at = deadlines.kill.ns();
   page_->latest_start = latest_start.ns();
   os::set_timer(stop_timer_.get(), deadlines.stop);
+
   // Become a subreaper, so that the guard's children are reparented to the runner if it dies.
   adopts_orphans_ = ::prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) == 0;
+
   // Use _Fork(), which skips the atfork handlers; the single-threaded runner does not need them.
   pid_ = ::_Fork();
   if (pid_ < 0) return errno;
@@ -67,6 +71,7 @@ int Controller::start(const ExecArguments& command, const core::Deadlines& deadl
     link_.reset();
     run_process(spec_, command, {std::move(guard_end), std::move(stop_timer_)}, *page_);
   }
+
   guard_end.reset();
   return allow_start();
 }
@@ -81,6 +86,7 @@ int Controller::allow_start() {
     finished_ = true;
     return error;
   }
+
   // Record the signals that COMMAND has missed, after the guard's fork and before COMMAND's;
   // otherwise a ^C could be lost or delivered twice. os::spawn() adds those that arrive later.
   page_->missed = os::pending_signals();
@@ -97,6 +103,7 @@ std::vector<core::RunInput> Controller::read() {
   // Check for the guard's death with waitpid(): there is no EOF while COMMAND hangs in exec.
   const bool died = !reaped_ && ::waitpid(pid_, nullptr, WNOHANG) == pid_;
   reaped_ = reaped_ || died;
+
   // Stop at the guard's last message, without waiting for its exit.
   while (link_ && !finished_) {
     Event message;
@@ -115,6 +122,7 @@ std::vector<core::RunInput> Controller::read() {
     }
     handle_message(message);
   }
+
   if (finished_) link_.reset();
   return std::exchange(events_, {});
 }
@@ -196,13 +204,16 @@ pid_t Controller::command_at(int signal) {
   std::array<pid_t, 1> command{command_};
   // If the guard has not reported COMMAND's pid yet, look it up as the guard's child.
   if (command_ == 0) os::children_of(pid_, command.data(), command.size());
+
   // Do not track real-time signals, because SIGRTMAX would not fit into the 64-bit masks.
   if (signal >= SIGRTMIN) return command[0];
+
   // A repeated signal has reached COMMAND: it was sent after the runner had read the first one, and
   // therefore after the fork. Only the first of each number needs the checks below.
   const std::uint64_t bit = std::uint64_t{1} << signal;
   const bool first = (std::exchange(seen_signals_, seen_signals_ | bit) & bit) == 0;
   if (!first) return command[0];
+
   // Return 0 for a signal that preceded COMMAND, so that it is forwarded. SIGTSTP is left to
   // resend_missed_signals().
   if ((page_->missed.load() & bit) != 0 && signal != SIGTSTP) return 0;
@@ -218,6 +229,7 @@ void Controller::resend_missed_signals() {
   // pending SIGTSTP.
   const std::uint64_t missed = (page_->missed.load() & (assumed_delivered_ | kSuspend)) |
                                (continued_at_start_ ? kSuspend : 0);
+
   for (int signal = 1; signal < SIGRTMIN; ++signal) {
     if ((missed >> signal & 1U) != 0) send({.type = Request::Type::signal, .number = signal});
   }
@@ -241,9 +253,11 @@ void Controller::count_tree(TimePoint now) {
 
 void Controller::publish(const core::Publish& request, TimePoint now) {
   if (page_->stop_deadline_passed.load() || now.ns() >= page_->kill_at.load()) return;
+
   count_tree(now);
   const Duration lead_time = core::kill_lead_time_for(tree_size_, spec_.kill_margin);
   const TimePoint stop = request.deadlines.stop - std::min(lead_time, spec_.max_kill_lead_time);
+
   // Write kill_at first. The guard reads it last, so a new stop_at always comes with a new kill_at.
   page_->kill_at = request.deadlines.kill.ns();
   page_->stop_at = stop.ns();
@@ -274,11 +288,13 @@ void Controller::take_over(TimePoint now, const os::ForeignChildren& foreign_chi
     if (event.type == Event::Type::unkillable || event.type == Event::Type::finished)
       handle_message(event);
   };
+
   // Find the tree through the runner's children, whose pids cannot be reused. COMMAND's pid and
   // process group ID may have been reused, because the guard may have reaped COMMAND.
   enforcer_ = std::make_unique<Enforcer>(os::TreeSpec{.foreign_children = &foreign_children},
                                          SIGKILL, core::StopSequence(Duration(), kTakeoverTimeout),
                                          listener, spec_.cgroup);
+
   // Kill the tree without a grace period, because COMMAND must not run without a guard.
   enforcer_->feed(now, core::StopTree{.kill = now, .signal = false});
 }
@@ -287,10 +303,12 @@ void Controller::take_over(TimePoint now, const os::ForeignChildren& foreign_chi
 void Controller::check_exec(TimePoint now) {
   check_exec_at_ = command_ != 0 || finished_ ? TimePoint::never() : now + kExecCheckInterval;
   if (check_exec_at_.is_never()) return;
+
   // Send no SIGCONT while the guard has an unread message. It may say that the exec has succeeded,
   // and a COMMAND that was stopped after its exec must stay stopped.
   pollfd link{link_.get(), POLLIN, 0};
   if (::poll(&link, 1, 0) != 0) return;
+
   std::array<pid_t, 4> children{};
   const std::size_t found = os::children_of(pid_, children.data(), children.size());
   for (std::size_t i = 0; i < found; ++i) {

@@ -134,14 +134,17 @@ void Enforcer::count(TimePoint now) {
   os::TreeStatus tree_status = tree_.tree_status();
   // COMMAND may have exited during the scan. Report that before the end of the session.
   report_exit();
+
   only_daemons_left_ = tree_status.session_empty && !tree_status.tree_empty;
   // Wait for the cgroup too, which becomes empty slightly after its last process can be reaped.
   if (cgroup_ != nullptr && tree_status.tree_empty) tree_status.tree_empty = cgroup_->empty();
+
   recount_at_ = TimePoint::never();
   if (tree_status.main_ended && !tree_status.tree_empty) {
     recount_interval_ = std::clamp(recount_interval_ * 2, kMinRecountInterval, kMaxRecountInterval);
     recount_at_ = now + recount_interval_;
   }
+
   feed(now, core::TreeStatus{.main_ended = tree_status.main_ended,
                              .session_empty = tree_status.session_empty,
                              .tree_empty = tree_status.tree_empty});
@@ -151,6 +154,7 @@ Event::Pids Enforcer::list_alive(bool session_only) {
   Event::Pids pids{};
   std::size_t used = tree_.list_alive(pids.data(), pids.size(), session_only);
   if (cgroup_ == nullptr || session_only) return pids;
+
   Event::Pids members{};
   const std::size_t found = cgroup_->members(members.data(), members.size());
   for (const pid_t member : std::span(members).first(found)) {

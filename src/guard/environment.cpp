@@ -107,6 +107,7 @@ ExecArguments::ExecArguments(std::vector<std::string> arguments,
     : arguments_(std::move(arguments)), environment_(std::move(environment)) {
   for (std::string& argument : arguments_) argv_.push_back(argument.data());
   argv_.push_back(nullptr);
+
   for (std::string& entry : environment_) {
     envp_.push_back(entry.data());
     if (names_this_process(entry, kListenPid)) listen_pid_ = entry.data() + kListenPid.size();
@@ -121,9 +122,11 @@ std::vector<std::string> filter_environment(char* const* inherited,
   const bool socket_activated =
       has_entry(inherited, std::string(kListenPid) + std::to_string(::getpid()));
   const bool joins_nearest = joined && has_entry(inherited, "REDLOCK_TOKEN=" + joined->token.get());
+
   for (; *inherited != nullptr; ++inherited) {
     std::string entry = *inherited;
     if (starts_with_any(entry, kPasswords)) continue;
+
     const std::string name = entry.substr(0, entry.find('='));
     if (const auto depth = lock_variable_depth(name)) {
       if (joins_nearest && *depth == 0) continue;
@@ -131,8 +134,10 @@ std::vector<std::string> filter_environment(char* const* inherited,
       if (!joins_nearest && *depth == kMaxNestingDepth) continue;
       if (!joins_nearest) entry.insert(name.size(), kOuterSuffix);
     }
+
     if (is_withheld(entry, notify) || (socket_activated && entry.starts_with(kListenPidfd)))
       continue;
+
     if (entry.starts_with(kServers)) entry = without_url_passwords(entry);
     if (names_this_process(entry, kListenPid)) entry.resize(kListenPid.size() + kPidBufferSize);
     environment.push_back(std::move(entry));
@@ -156,12 +161,14 @@ void add_occurrence(std::vector<std::string>& environment, const std::string& id
 
 SavedEnvironment hide_passwords(int argc, char** argv, char** environment) {
   for (int i = 1; i < argc; ++i) mask_url_passwords(argv[i], argv[i]);
+
   SavedEnvironment kept;
   for (; *environment != nullptr; ++environment) {
     const std::string_view entry = *environment;
     const bool shared = entry.starts_with(kSharedPassword);
     if (shared) kept.copies.emplace_back(entry.data(), entry.data() + entry.size() + 1);
     kept.entries.push_back(shared ? kept.copies.back().data() : *environment);
+
     if (shared || starts_with_any(entry, kPasswords)) {
       const std::size_t begin = entry.find('=') + 1;
       ::explicit_bzero(*environment + begin, entry.size() - begin);
@@ -169,6 +176,7 @@ SavedEnvironment hide_passwords(int argc, char** argv, char** environment) {
       mask_url_passwords(*environment, server_urls(entry));
     }
   }
+
   kept.entries.push_back(nullptr);
   return kept;
 }

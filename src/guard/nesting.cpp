@@ -27,6 +27,7 @@ bool is_unrelated_run(const store::Holder& outer) {
   char name[16] = "";
   os::process_name(pid, name);
   if (!std::string_view(name).starts_with("redlock-")) return false;
+
   for (pid_t ancestor = ::getpid(); ancestor > 1;) {
     if (ancestor == pid) return false;
     const os::ProcessStat stat = os::process_stat(ancestor);
@@ -45,8 +46,10 @@ std::vector<config::LeaseDetails> find_outer_leases(const config::LockConfig& lo
     const auto value = [&](const char* variable) { return get_env((variable + outer).c_str()); };
     const char* const key = value("REDLOCK_KEY");
     if (key == nullptr) return leases;
+
     const auto& keys = lock.slot_keys;
     if (std::find(keys.begin(), keys.end(), LockKey(key)) == keys.end()) continue;
+
     const char* const token = value("REDLOCK_TOKEN");
     const auto fence = parse_variable(value("REDLOCK_FENCE"));
     const auto ttl = parse_variable(value("REDLOCK_TTL_MS"));
@@ -57,6 +60,7 @@ std::vector<config::LeaseDetails> find_outer_leases(const config::LockConfig& lo
     if (!holder || !fence || !ttl) continue;
     if (*ttl < min_ttl_ms || *ttl > max_ttl_ms) continue;
     if (is_unrelated_run(*holder)) continue;
+
     const char* const occurrence = value("REDLOCK_OCCURRENCE");
     leases.push_back(
         {.name = lock.name,
@@ -72,6 +76,7 @@ std::vector<config::LeaseDetails> find_outer_leases(const config::LockConfig& lo
 config::Config joined_config(config::Config config, const config::LeaseDetails& outer) {
   config.lock.outer_lease = outer;
   config.lock.slot_keys = {outer.key};
+
   if (config.lock.timing.ttl != outer.ttl) {
     const Duration kill_after = config.lock.timing.kill_after;
     const Duration connect_timeout = config.lock.timing.connect_timeout;
@@ -82,11 +87,13 @@ config::Config joined_config(config::Config config, const config::LeaseDetails& 
     config.lock.timing =
         may_be_auto ? core::Timing::for_auto_ttl(outer.ttl) : core::Timing::for_ttl(outer.ttl);
     config.lock.timing.connect_timeout = connect_timeout;
+
     core::Timing wanted = config.lock.timing;
     wanted.kill_after = kill_after;
     const bool fits = core::check(wanted) == core::TimingError::none;
     if (config.tree.kill_after_given && fits) config.lock.timing = wanted;
   }
+
   // Disable --min-hold, --once-per and retakes: only the outer run keeps or reacquires the lock.
   config.lock.min_hold = Duration();
   config.lock.once_per = Duration();

@@ -87,6 +87,7 @@ void Process::run(const ExecArguments& command) {
   static_cast<void>(::prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0));
   // The guard of a joined run keeps kJoinedName, so that the outer run waits for it.
   if (!spec_.joined) ::prctl(PR_SET_NAME, kProcessName);
+
   const pid_t main = start_command(command);
   if (main > 0) {
     // The Enforcer is static, because its lists are large and the stack may be small (ulimit -s).
@@ -100,9 +101,11 @@ void Process::run(const ExecArguments& command) {
     const auto listener = [this](const Event& event) { report(event); };
     auto* const enforcer = new (memory.data())
         Enforcer(tree, spec_.stop_signal, sequence, listener, spec_.cgroup, spec_.kill_margin);
+
     detach();
     setup_at_ = os::boot_now() + kSetupDelay;
     serve(*enforcer);
+
     // Remove the cgroup only if the runner, which normally does so, has died.
     if (!link_ && spec_.cgroup != nullptr) spec_.cgroup->remove();
   }
@@ -137,6 +140,7 @@ pid_t Process::start_command(const ExecArguments& command) {
     send({.type = Event::Type::start_failed, .number = errno});
     return 0;
   }
+
   const pid_t group = wait_for_start();
   const os::SpawnResult result =
       os::spawn({.argv = command.argv(),
@@ -148,6 +152,7 @@ pid_t Process::start_command(const ExecArguments& command) {
                  .cgroup = spec_.cgroup != nullptr ? spec_.cgroup->procs_fd() : -1,
                  .latest_start = &page_.latest_start,
                  .kill_at = &page_.kill_at});
+
   switch (result.status) {
     case os::SpawnStatus::started:
       send({.type = Event::Type::started, .pids = {result.pid}});
@@ -172,11 +177,13 @@ pid_t Process::start_command(const ExecArguments& command) {
 /// receives no terminal or process group signals and keeps no pipe open.
 void Process::detach() {
   ::setsid();
+
   // List the descriptors to keep. Without a cgroup the last entries are 0, which stays open anyway.
   std::array<int, 5 + os::Cgroup::kDescriptors> kept = {
       link_.get(), stop_timer_.get(), sigchld_fd_.get(), timer_.get(), os::private_procfs_fd()};
   if (spec_.cgroup != nullptr) std::ranges::copy_backward(spec_.cgroup->descriptors(), kept.end());
   os::close_all_except(kept);
+
   os::detach_stdio(true);
   os::detach_cwd();
 }
@@ -191,18 +198,22 @@ void Process::deferred_setup() {
 void Process::serve(Enforcer& enforcer) {
   while (!enforcer.finished()) {
     arm(std::min({enforcer.wakeup(timer_deadlines()), wake_runner_at_, setup_at_}));
+
     pollfd polled[] = {{timer_.get(), POLLIN, 0},
                        {sigchld_fd_.get(), POLLIN, 0},
                        {link_.get(), POLLIN, 0},
                        {stop_timer_fired_ ? -1 : stop_timer_.get(), POLLIN, 0}};
     if (::poll(polled, 4, -1) < 0) continue;
+
     const TimePoint now = os::boot_now();
     enforcer.tick(now, deadlines());
     if (wake_runner_at_ <= now) wake_runner();
     if (setup_at_ <= now) deferred_setup();
+
     // Once stop_timer_ has fired, only timer_ is used. Either COMMAND must stop, or the runner has
     // stored a later deadline but has not rearmed the timer yet.
     stop_timer_fired_ = stop_timer_fired_ || polled[3].revents != 0;
+
     if (polled[1].revents != 0) {
       // SIGCHLD is coalesced, so one read suffices; a later exit raises it again.
       signalfd_siginfo info;
@@ -224,6 +235,7 @@ void Process::read_runner(Enforcer& enforcer, TimePoint now) {
       enforcer.feed(now, core::RunnerGone{});
       return;
     }
+
     switch (message.type) {
       case Request::Type::signal:
         enforcer.forward({.signal = message.number, .to = message.to});
@@ -280,6 +292,7 @@ void Process::report(const Event& event) {
 void Process::report_stop_change(const Event& event) {
   page_.stopped_by.store(event.number);
   if (!page_.stop_change_pending.exchange(true)) send(event);
+
   if (event.number != 0 || spec_.own_group) return;
   // Continue the runner too, which stops together with COMMAND on a terminal. The runner may be
   // just about to stop, so wake_runner() checks its state again later.

@@ -97,6 +97,7 @@ bool for_each_member(int directory, const Visit& visit, int depth = 0) {
   for (std::size_t i = 0; i < found; ++i) {
     if (!visit(pids[i])) return false;
   }
+
   bool proceed = true;
   if (depth == kMaxCgroupDepth) return proceed;
   for_each_entry_in(directory, ".", [&](const dirent64& entry) {
@@ -113,6 +114,7 @@ bool is_member(pid_t pid, const char* name) {
   std::array<char, 4096> text;
   const std::size_t got = read_process_file(pid, "cgroup", text.data(), text.size());
   if (got == 0 || got == text.size() - 1) return true;
+
   const std::size_t length = std::strlen(name);
   for (const char* at = text.data(); (at = std::strstr(at, name)) != nullptr; at += length) {
     const char after = at[length];
@@ -139,11 +141,13 @@ Result<std::unique_ptr<Cgroup>> Cgroup::create_in(const std::string& directory) 
   if (!parent) {
     return cgroup_error("open", directory, errno, "specify a writable cgroup v2 directory");
   }
+
   struct statfs system{};
   if (::fstatfs(parent.get(), &system) != 0 || system.f_type != CGROUP2_SUPER_MAGIC) {
     return Error{fmt::format(
         "'{}' is not a cgroup v2 directory; specify one on a cgroup2 file system", directory)};
   }
+
   remove_stale_cgroups(parent.get());
   std::unique_ptr<Cgroup> group(new Cgroup(std::move(parent)));
   int create_error = 0;
@@ -156,11 +160,13 @@ Result<std::unique_ptr<Cgroup>> Cgroup::create_in(const std::string& directory) 
     return cgroup_error("create a child of", directory, errno,
                         "delegate it to this user (systemd: Delegate=yes) or omit --cgroup");
   }
+
   if (!group->procs_) {
     return cgroup_error(
         "create a child of", directory, create_error,
         "remove its unused children, or raise cgroup.max.descendants or cgroup.max.depth");
   }
+
   group->path_ = directory + "/" + group->name_;
   if (const int error = probe_join(group->procs_.get()); error != 0) {
     return cgroup_error("move a process into", directory, error,
@@ -173,6 +179,7 @@ bool Cgroup::create(const std::string& name) {
   if (::mkdirat(parent_.get(), name.c_str(), 0755) != 0) return false;
   name_ = name;
   if (open_files()) return true;
+
   const int error = errno;
   ::unlinkat(parent_.get(), name.c_str(), AT_REMOVEDIR);
   name_.clear();

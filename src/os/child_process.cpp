@@ -52,9 +52,11 @@ std::optional<PipedChild> PipedChild::start(const std::function<void(int out)>& 
   if (::pipe2(ends, O_CLOEXEC) != 0) return std::nullopt;
   UniqueFd in(ends[0]);
   const UniqueFd out(ends[1]);
+
   const pid_t child = ::fork();
   if (child < 0) return std::nullopt;
   if (child > 0) return PipedChild{child, std::move(in)};
+
   try {
     work(out.get());
     ::_exit(0);
@@ -90,11 +92,13 @@ std::optional<std::string> call_in_child(const std::function<std::string()>& fun
       close_all_except(kept);
       for (int fd = 0; fd <= 2; ++fd) ::close(fd);
     }
+
     // Write the trailing NUL too, so that the parent can tell an empty result from EOF.
     const std::string result = function().substr(0, PIPE_BUF - 1);
     if (::write(out, result.c_str(), result.size() + 1) < 0) ::_exit(1);
   });
   if (!child) return std::nullopt;
+
   const UniqueFd signals = watch_termination_signals();
   pollfd polled[] = {{child->pipe.get(), POLLIN, 0}, {signals.get(), POLLIN, 0}};
   ::poll(polled, 2, static_cast<int>(std::min<std::int64_t>(limit.ms(), INT_MAX)));
@@ -102,6 +106,7 @@ std::optional<std::string> call_in_child(const std::function<std::string()>& fun
     child->kill();
     return std::nullopt;
   }
+
   std::string result;
   const bool received = child->read(result);
   child->wait();
@@ -116,6 +121,7 @@ std::optional<Output> capture_output(const char* const* argv, Until until, std::
     ::_exit(127);
   });
   if (!child) return std::nullopt;
+
   Output output;
   // A background process may keep the pipe open, so do not wait for EOF if one line is enough.
   while (output.text.size() <= max_bytes &&
@@ -128,6 +134,7 @@ std::optional<Output> capture_output(const char* const* argv, Until until, std::
 
 bool is_seccomp_safe(void (*call)()) {
   if (::prctl(PR_GET_SECCOMP, 0, 0, 0, 0) != SECCOMP_MODE_FILTER) return true;
+
   const pid_t child = ::fork();
   if (child == 0) {
     // Avoid a core dump if the filter kills the child.
@@ -135,6 +142,7 @@ bool is_seccomp_safe(void (*call)()) {
     call();
     ::_exit(0);
   }
+
   int status = 0;
   while (child > 0 && ::waitpid(child, &status, 0) < 0 && errno == EINTR) continue;
   return child > 0 && WIFEXITED(status);

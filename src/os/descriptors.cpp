@@ -31,6 +31,7 @@ void close_inherited_descriptors() {
 
 void close_all_except(std::span<int> kept) {
   std::sort(kept.begin(), kept.end());
+
   int next = 3;
   bool closed = true;
   for (const int fd : kept) {
@@ -39,6 +40,7 @@ void close_all_except(std::span<int> kept) {
     next = fd + 1;
   }
   if (::syscall(SYS_close_range, next, ~0U, 0) == 0 && closed) return;
+
   // Fallback for kernels without close_range (before 5.9).
   for_each_descriptor([kept](int fd) {
     if (fd >= 3 && !std::binary_search(kept.begin(), kept.end(), fd)) ::close(fd);

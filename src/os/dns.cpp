@@ -31,9 +31,11 @@ int call_getaddrinfo(const std::string& host, std::uint16_t port, int flags, Add
   addrinfo hints{};
   hints.ai_socktype = SOCK_STREAM;
   hints.ai_flags = flags | AI_NUMERICSERV;
+
   addrinfo* found = nullptr;
   const int error = ::getaddrinfo(host.c_str(), std::to_string(port).c_str(), &hints, &found);
   if (error != 0) return error;
+
   for (const addrinfo* one = found; one != nullptr; one = one->ai_next) {
     if (addresses.size() == kMaxAddresses || one->ai_addrlen > sizeof(sockaddr_storage)) continue;
     Address& address = addresses.emplace_back();
@@ -51,6 +53,7 @@ Result<Addresses> resolve_with_libc(const std::string& host, std::uint16_t port)
   // Retry without AI_ADDRCONFIG, which hides ::1 on a host that has no other IPv6 address.
   if (error != 0) call_getaddrinfo(host, port, 0, addresses);
   if (!addresses.empty()) return addresses;
+
   if (error == 0) return Error{"no address found"};
   if (error == EAI_AGAIN) {
     return Error{
@@ -67,6 +70,7 @@ std::optional<Result<Addresses>> resolve_with_getent(const std::string& host, st
   const std::optional<Output> output = capture_output(command, Until::end, kMaxTextSize);
   constexpr int kCommandNotFound = 127;
   if (!output || WEXITSTATUS(output->status) == kCommandNotFound) return std::nullopt;
+
   Addresses all;
   for (std::string_view text = output->text; !text.empty();) {
     // getent prints a line `ADDRESS KIND NAME` for each address and kind of socket.
@@ -75,6 +79,7 @@ std::optional<Result<Addresses>> resolve_with_getent(const std::string& host, st
     if (line.find("STREAM") == std::string_view::npos) continue;
     call_getaddrinfo(address, port, AI_NUMERICHOST, all);
   }
+
   if (all.empty()) return Error{::gai_strerror(EAI_NONAME)};
   return all;
 }
@@ -92,6 +97,7 @@ BuiltIn built_in_services(std::string_view file) {
     std::string_view line = take_field(file, "\n");
     line = trim_blanks(line.substr(0, line.find('#')));
     if (take_field(line, ": \t") != "hosts") continue;
+
     line.remove_prefix(std::min(line.find_first_not_of(": \t"), line.size()));
     // Discard any earlier `hosts:` line, because glibc uses the last one.
     found = {.services = "", .all = true};
@@ -111,6 +117,7 @@ BuiltIn built_in_services(std::string_view file) {
 
 Result<Addresses> find_addresses(const std::string& host, std::uint16_t port) {
   if (!is_static_build()) return resolve_with_libc(host, port);
+
   const BuiltIn known = configured_services();
   std::optional<Error> dns_failure;
   if (!known.services.empty()) {
@@ -119,6 +126,7 @@ Result<Addresses> find_addresses(const std::string& host, std::uint16_t port) {
     if (found.ok() || known.all) return found;
     if (found.error().transient) dns_failure = found.error();
   }
+
   // Ask getent(1) for the other services, which are shared libraries that a static build cannot
   // load. It reports no cause of a failure, so prefer the error from DNS.
   if (auto found = resolve_with_getent(host, port))

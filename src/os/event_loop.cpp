@@ -55,6 +55,7 @@ void EventLoop::wait_until(TimePoint deadline) {
   const TimePoint wakeup = std::min(deadline, next_alarm());
   if (wakeup != armed_for_) set_timer(timer_.get(), wakeup);
   armed_for_ = wakeup;
+
   std::vector<pollfd> polled;
   polled.reserve(watches_.size() + 1);
   polled.push_back({timer_.get(), POLLIN, 0});
@@ -64,11 +65,13 @@ void EventLoop::wait_until(TimePoint deadline) {
         (watch.interest.readable ? POLLIN : 0) | (watch.interest.writable ? POLLOUT : 0);
     polled.push_back({watch.fd, static_cast<short>(events), 0});
   }
+
   int ready = 0;
   do {
     ready = ::poll(polled.data(), polled.size(), -1);
   } while (ready < 0 && errno == EINTR);
   RR_ASSERT(ready >= 0);
+
   if (polled.front().revents != 0 && clear_timer(timer_.get())) armed_for_ = TimePoint::never();
   polled.erase(polled.begin());
   dispatch(polled);
@@ -81,6 +84,7 @@ void EventLoop::dispatch(const std::vector<pollfd>& ready) {
     // An earlier callback in this iteration may have removed the watch.
     Watch* watch = find(polled.fd);
     if (watch == nullptr) continue;
+
     const bool broken = (polled.revents & (POLLERR | POLLHUP | POLLNVAL)) != 0;
     const Readiness what{broken || (polled.revents & POLLIN) != 0,
                          broken || (polled.revents & POLLOUT) != 0};
@@ -92,6 +96,7 @@ void EventLoop::dispatch(const std::vector<pollfd>& ready) {
 void EventLoop::fire_alarms() {
   const TimePoint now = boot_now();
   const auto is_due = [now](const Alarm* alarm) { return alarm->when_ <= now; };
+
   // Collect first, so that an alarm armed by one of these callbacks waits for the next iteration.
   std::vector<Alarm*> due;
   std::copy_if(alarms_.begin(), alarms_.end(), std::back_inserter(due), is_due);

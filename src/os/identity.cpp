@@ -17,6 +17,7 @@ namespace {
 std::string local_user_name() {
   std::FILE* const file = std::fopen("/etc/passwd", "re");
   if (file == nullptr) return {};
+
   const passwd* entry = ::fgetpwent(file);
   while (entry != nullptr && entry->pw_uid != ::getuid()) entry = ::fgetpwent(file);
   std::fclose(file);

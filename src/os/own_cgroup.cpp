@@ -59,6 +59,7 @@ Mount parse_mount(std::string_view line) {
     fields.push_back(field);
   }
   if (fields.size() < 6) return {};
+
   Mount mount;
   mount.type = take_field(line, " ");
   take_field(line, " ");  // the device
@@ -156,6 +157,7 @@ std::optional<CgroupLocation> find_own_cgroup(const CgroupProcFiles& files,
   const std::string name = own_cgroup_path(files.groups, controller);
   // A leading "/.." means that the cgroup is outside this cgroup namespace.
   if (name.empty() || name.starts_with("/..")) return std::nullopt;
+
   std::optional<CgroupLocation> found;
   for (std::string_view lines = files.mounts; !lines.empty();) {
     const Mount mount = parse_mount(take_field(lines, "\n"));
@@ -163,6 +165,7 @@ std::optional<CgroupLocation> find_own_cgroup(const CgroupProcFiles& files,
                             ? mount.type == "cgroup2"
                             : mount.type == "cgroup" && in_comma_list(controller, mount.options);
     if (!wanted) continue;
+
     // Use the last match: it hides earlier mounts at the same mount point.
     if (const std::optional<std::string> subpath = relative(name, mount.root)) {
       found = {.mount = mount.mount_point, .subpath = *subpath, .name = name};
@@ -174,11 +177,13 @@ std::optional<CgroupLocation> find_own_cgroup(const CgroupProcFiles& files,
 bool is_delegated(const CgroupLocation& location, bool root, bool managed) {
   const std::string directory = location.directory();
   if (!is_writable(directory) || !is_writable(directory + "/cgroup.procs")) return false;
+
   // Write permission suffices if systemd does not manage the host. It also does in the root of a
   // cgroup namespace, which its processes own, and in a cgroup that another redlock-run has
   // created, which that run's COMMAND owns.
   const std::string_view last = file_name_of(location.name);
   if (!managed || last.empty() || last.starts_with(kCgroupPrefix)) return true;
+
   // For a non-root user, write permission implies delegation, except under the systemd user
   // instance, which manages its cgroups unless it has marked them as delegated.
   const bool under_user_instance = location.name.find("/user@") != std::string::npos;
@@ -189,6 +194,7 @@ bool is_delegated(const CgroupLocation& location, bool root, bool managed) {
 Result<std::unique_ptr<Cgroup>> create_in_own_cgroup() {
   const std::optional<CgroupLocation> own = find_own_cgroup(CgroupProcFiles::of_self());
   if (!own) return Error{"this process is not in a mounted cgroup v2 hierarchy"};
+
   const bool managed = ::access("/run/systemd/system", F_OK) == 0;
   if (!is_delegated(*own, /*root=*/::geteuid() == 0, managed))
     return Error{"cgroup '" + own->directory() + "' is not delegated to this process"};

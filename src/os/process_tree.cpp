@@ -94,9 +94,11 @@ pid_t ProcessTree::own_group() const {
 bool ProcessTree::in_session(pid_t pid) const {
   const pid_t session = ::getsid(pid);
   if (session == session_ || (!main_reaped_ && session == ::getsid(main_))) return true;
+
   const bool recorded = session > 0 && std::ranges::count(gathered_sessions_, session) > 0;
   // A session from gather() counts only after COMMAND's exit; until then COMMAND has to end it.
   if (recorded && (main_exit_ || main_reaped_)) return true;
+
   if (member_name_ == nullptr) return false;
   char name[16];
   process_name(pid, name);
@@ -153,6 +155,7 @@ bool ProcessTree::walk(const Visit& visit) {
   // Reap first: zombies have no children, but querying them costs just as much.
   const bool complete = list_living_children();
   if (listing_ == Listing::by_scan) add_by_scan();
+
   // Limit the depth, or a fork-and-exit loop would keep the walk going. Deeper processes are
   // reparented to this process when their ancestors exit.
   constexpr int kMaxGenerations = 128;
@@ -197,6 +200,7 @@ bool ProcessTree::deliver(const Member& member, int signal) const {
   const auto kill = [&member](int number) { return ::kill(member.pid, number); };
   if (member.pid <= 1) return true;
   if (member.parent == ::getpid()) return send_and_continue(signal, kill);
+
   const UniqueFd pidfd(static_cast<int>(::syscall(SYS_pidfd_open, member.pid, 0)));
   // The PID may have been reused since it was listed, so check again after opening the pidfd.
   const pid_t parent = process_stat(member.pid).parent;
@@ -229,6 +233,7 @@ void ProcessTree::exclude_nested_runs() {
                           (member_name_ != nullptr && std::strcmp(name, member_name_) == 0);
     if (is_guard) guards[found++] = member.pid;
   }
+
   for (const pid_t guard : std::span(guards).first(found)) {
     const auto is_guarded = [guard](pid_t pid) { return descends_from(pid, guard); };
     count_ -= std::ranges::remove_if(members(), is_guarded, &Member::pid).size();
@@ -241,6 +246,7 @@ void ProcessTree::signal_members(int signal, bool session_only) {
   const pid_t group = own_group();
   // List first, and signal COMMAND last: its exit reparents its children, which a listing may miss.
   list_all();
+
   // Skip the trees of nested runs, because those runs forward the signal themselves. They cannot do
   // so for SIGKILL, SIGSTOP and SIGCONT.
   const bool never_forwarded = signal == SIGKILL || signal == SIGSTOP || signal == SIGCONT;
@@ -250,6 +256,7 @@ void ProcessTree::signal_members(int signal, bool session_only) {
     const bool signalled_last = pid == main_ || (group != 0 && ::getpgid(pid) == group);
     if (!signalled_last && (!session_only || in_session(pid))) deliver(member, signal);
   }
+
   if (group != 0) {
     send_and_continue(signal, [group](int number) { return ::kill(-group, number); });
   } else {
@@ -269,9 +276,11 @@ int ProcessTree::kill_all() {
     list_all();
     while (count_ > 0) deliver(members_[--count_], SIGKILL);
   }
+
   // Kill the process group with one call, which a concurrently forked child cannot escape.
   if (const pid_t group = own_group(); group != 0) ::kill(-group, SIGKILL);
   kill_newest_children();
+
   int denied = 0;
   // Kill each process before listing its children, so that it cannot fork new ones.
   walk([&](const Member& member) {
@@ -294,6 +303,7 @@ void ProcessTree::kill_newest_children() {
     }
     return;
   }
+
   count_ = 0;
   for_each_process([this](pid_t pid) {
     const ProcessStat stat = process_stat(pid);
@@ -313,6 +323,7 @@ void ProcessTree::poll_main_exit() {
   siginfo_t info{};
   if (::waitid(P_PID, static_cast<id_t>(main_), &info, WEXITED | WNOHANG | WNOWAIT) != 0) return;
   if (info.si_pid != main_) return;
+
   main_exit_ = ChildExit{.signalled = info.si_code != CLD_EXITED,
                          .value = info.si_status,
                          .dumped_core = info.si_code == CLD_DUMPED};
@@ -329,6 +340,7 @@ std::optional<int> ProcessTree::main_stop_changed() {
 
 void ProcessTree::gather() {
   list_all();
+
   auto next = std::find(gathered_sessions_.begin(), gathered_sessions_.end(), 0);
   for (std::size_t i = 0; i < count_ && next != gathered_sessions_.end(); ++i) {
     const pid_t session = ::getsid(members_[i].pid);
@@ -350,14 +362,17 @@ TreeStatus ProcessTree::tree_status() {
   poll_main_exit();
   TreeStatus status;
   status.main_ended = main_exit_.has_value() || main_reaped_;
+
   if (main_exit_ && !main_reaped_ && has_only_dead_children()) {
     while (::waitpid(-1, nullptr, WNOHANG) > 0) continue;
     main_reaped_ = true;
     return kTreeEnded;
   }
+
   const bool complete = list_living_children();
   const bool others = !complete || count_ > (!main_reaped_ && listed(main_) ? 1U : 0U);
   if (!status.main_ended) return status;
+
   if (!others) {
     if (!main_reaped_) main_reaped_ = ::waitpid(main_, nullptr, WNOHANG) == main_;
     const bool has_child = has_children();
@@ -366,6 +381,7 @@ TreeStatus ProcessTree::tree_status() {
     // Report the tree as alive if a child could not be listed, as when the file table is full.
     if (has_child && main_reaped_) return status;
   }
+
   status.session_empty = !is_session_alive();
   return status;
 }
@@ -406,12 +422,14 @@ bool ProcessTree::is_session_alive() {
     });
     alive = found || !complete || member_exited_ == true;
   }
+
   member_exited_.reset();
   return alive;
 }
 
 std::size_t ProcessTree::list_alive(pid_t* pids, std::size_t capacity, bool session_only) {
   list_all();
+
   std::size_t written = 0;
   for (std::size_t i = 0; i < count_ && written < capacity; ++i) {
     const pid_t pid = members_[i].pid;
@@ -423,11 +441,13 @@ std::size_t ProcessTree::list_alive(pid_t* pids, std::size_t capacity, bool sess
 
 std::size_t count_descendants(pid_t ancestor) {
   if (listing() != Listing::by_kernel) return 0;
+
   // Bound the work in case COMMAND forks indefinitely.
   constexpr std::size_t kMaxDescendants = 100'000;
   constexpr std::size_t kMaxChildren = 20'000;
   // The array is left uninitialized, so that typically only one page is touched.
   const auto children = std::make_unique_for_overwrite<pid_t[]>(kMaxChildren);
+
   std::vector<pid_t> found{ancestor};
   for (std::size_t next = 0; next < found.size() && found.size() < kMaxDescendants; ++next) {
     const std::size_t count = children_of(found[next], children.get(), kMaxChildren);

@@ -80,6 +80,7 @@ ProcessStat parse_stat(const char* text) {
   // Skip to the last ')', because the process name is in parentheses and may itself contain some.
   const char* const name_end = std::strrchr(text, ')');
   if (name_end == nullptr || name_end[1] == '\0' || name_end[2] == '\0') return {};
+
   // Field 3 is the state, 4 the parent and 20 the number of threads.
   std::string_view rest = name_end + 2;
   ProcessStat stat;
@@ -115,6 +116,7 @@ template <class Visit>
 void for_each_number_of(int base, const char* path, const Visit& visit) {
   const UniqueFd file(::openat(base, path, O_RDONLY | O_CLOEXEC));
   if (!file) return;
+
   std::array<char, 4096> text;
   pid_t number = 0;
   for (;;) {
@@ -190,6 +192,7 @@ std::size_t children_of(pid_t pid, pid_t* children, std::size_t capacity, Listin
     });
     return count;
   }
+
   const int base = get_root().base;
   for_each_number_in(base, path_of(pid, "task").data(), [&](int thread) {
     const Path path = children_path(pid, thread);
@@ -214,6 +217,7 @@ std::uint64_t pending_signals_of(pid_t pid) {
                              read_process_file(pid, "status", text.data(), text.size()));
   const std::size_t label = all.find(kLabel);
   if (label == std::string_view::npos) return 0;
+
   std::uint64_t bits = 0;
   std::from_chars(all.data() + label + kLabel.size(), all.data() + all.size(), bits, 16);
   // In /proc, signal 1 is bit 0; in the result it is bit 1.

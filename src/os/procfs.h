@@ -43,6 +43,7 @@ template <class Visit>
 void for_each_entry_in(int base, const char* directory, const Visit& visit) {
   const UniqueFd opened(::openat(base, directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   if (!opened) return;
+
   alignas(dirent64) std::array<char, 2048> entries;
   for (;;) {
     const long got = ::syscall(SYS_getdents64, opened.get(), entries.data(), entries.size());

@@ -49,9 +49,11 @@ sigset_t raise_and_unblock(int signal) {
 std::optional<int> real_time_signal(std::string_view name) {
   const bool from_min = name.starts_with("RTMIN");
   if (!from_min && !name.starts_with("RTMAX")) return std::nullopt;
+
   const int base = from_min ? SIGRTMIN : SIGRTMAX;
   name.remove_prefix(5);
   if (name.empty()) return base;
+
   if (name.front() != (from_min ? '+' : '-')) return std::nullopt;
   const auto distance = parse_integer<int>(name.substr(1));
   if (!distance || *distance < 0 || *distance > SIGRTMAX - SIGRTMIN) return std::nullopt;
@@ -69,6 +71,7 @@ std::uint64_t pending_signals() {
   sigset_t pending;
   std::uint64_t bits = 0;
   if (::sigpending(&pending) != 0) return bits;
+
   for (int signal = 1; signal < SIGRTMIN; ++signal) {
     if (::sigismember(&pending, signal) == 1) bits |= std::uint64_t{1} << signal;
   }
@@ -103,6 +106,7 @@ std::optional<Signal> SignalReader::next() {
   do {
     if (::read(fd_.get(), &info, sizeof info) != sizeof info) return std::nullopt;
   } while (is_ignored(static_cast<int>(info.ssi_signo)));
+
   return Signal{.number = static_cast<int>(info.ssi_signo),
                 .from_kernel = info.ssi_code > 0,
                 .sender = info.ssi_code > 0 ? 0 : static_cast<pid_t>(info.ssi_pid)};
@@ -127,9 +131,11 @@ std::optional<int> parse_signal(std::string_view text) {
   if (const auto number = parse_integer<int>(text)) {
     return *number > 0 && *number <= SIGRTMAX ? number : std::nullopt;
   }
+
   std::string name = ascii_upper(text);
   if (name.starts_with("SIG")) name.erase(0, 3);
   if (name.starts_with("RTM")) return real_time_signal(name);
+
   for (int signal = 1; signal < SIGRTMIN; ++signal) {
     const char* const known = ::sigabbrev_np(signal);
     if (known != nullptr && name == known) return signal;

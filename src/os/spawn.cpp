@@ -30,6 +30,7 @@ void arm_exec_timeout(std::int64_t kill_at_ns) {
   sigevent event{};
   event.sigev_notify = SIGEV_SIGNAL;
   event.sigev_signo = SIGKILL;
+
   int timer = 0;
   itimerspec when{};
   when.it_value.tv_sec = kill_at_ns / 1'000'000'000;
@@ -48,11 +49,13 @@ void arm_exec_timeout(std::int64_t kill_at_ns) {
     const std::uint64_t parents = pending_signals_of(parent);
     *spec.missed |= parents & ~pending_signals();
   }
+
   if (spec.group > 0) ::setpgid(0, spec.group);
   ::prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0);
   // Exit if the parent has died before prctl(). Compare with its PID rather than 1: a subreaper may
   // have adopted this process, and the parent may itself be PID 1.
   if (::getppid() != parent) ::_exit(71);
+
   if (spec.listen_pid != nullptr)
     *std::to_chars(spec.listen_pid, spec.listen_pid + 11, ::getpid()).ptr = '\0';
   if (spec.cgroup >= 0 && ::write(spec.cgroup, "0", 1) != 1) {
@@ -60,11 +63,13 @@ void arm_exec_timeout(std::int64_t kill_at_ns) {
     result->status = SpawnStatus::cgroup_refused;
     ::_exit(71);
   }
+
   restore_signals(spec.signals);
   if (boot_now().ns() > spec.latest_start->load()) {
     result->status = SpawnStatus::too_late;
     ::_exit(71);
   }
+
   if (spec.kill_at != nullptr) arm_exec_timeout(spec.kill_at->load());
   ::execvpe(spec.argv[0], spec.argv, spec.envp);
   result->error = errno;
@@ -91,6 +96,7 @@ SpawnResult spawn(const SpawnSpec& spec) {
   const pid_t pid = ::vfork();
   if (pid == 0) exec_child(spec, parent, &result);
   if (pid < 0) return {.status = SpawnStatus::fork_failed, .error = errno};
+
   if (result.status == SpawnStatus::started) {
     return {.status = SpawnStatus::started, .pid = pid};
   }

@@ -95,6 +95,7 @@ void Terminal::after_stop() {
   if (!exists_) return;
   const UniqueFd terminal = open_terminal();
   if (!terminal || !is_foreground(terminal.get())) return;
+
   if (!modes_ && !in_background_) modes_ = modes_of(terminal);
   if (foreground_ > 1 && !is_dead_group(foreground_)) ::tcsetpgrp(terminal.get(), foreground_);
 }
@@ -103,6 +104,7 @@ void Terminal::restore() const {
   if (!exists_) return;
   const UniqueFd terminal = open_terminal();
   if (!terminal) return;
+
   if (is_dead_group(::tcgetpgrp(terminal.get())) && terminal_still_needed()) {
     ::tcsetpgrp(terminal.get(), ::getpgrp());
   }

@@ -32,6 +32,7 @@ int exec_open_error(const std::string& path) {
     const bool certain = errno == ENOENT || errno == ENOTDIR || errno == EACCES || errno == ELOOP;
     return certain ? errno : 0;
   }
+
   if (!S_ISREG(file.st_mode) || (file.st_mode & (S_IXUSR | S_IXGRP | S_IXOTH)) == 0) return EACCES;
   // Call the kernel directly: before Linux 5.8, faccessat(3) is emulated and ignores capabilities.
   const bool denied =
@@ -45,6 +46,7 @@ std::string interpreter_line(const std::string& path) {
   const UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY));
   std::array<char, kInterpreterLineSize> start{};
   if (!file || ::read(file.get(), start.data(), start.size()) < 0) return {};
+
   const std::string_view text(start.data(), start.size());
   const std::size_t end = text.find_first_of(std::string_view("\n\0", 2));
   if (!text.starts_with("#!") || end == std::string_view::npos) return {};
@@ -67,6 +69,7 @@ int env_program_error(const std::string& path, int depth) {
   std::string_view rest = line;
   if (!in_comma_list(take_field(rest, " \t"), "/usr/bin/env,/bin/env")) return 0;
   const std::string program(trim_blanks(rest));
+
   // Check only a bare program name in an explicit PATH, because versions of env differ in the rest.
   const bool is_plain = !program.empty() && !program.starts_with('-') &&
                         program.find_first_of("= \t") == std::string::npos;
@@ -95,6 +98,7 @@ int predict_exec_error(const std::string& command) {
           .value_or("")
           .empty())
     return 0;
+
   // The child has found an error, but it had closed its descriptors, so a path such as /dev/fd/3
   // was missing there. Repeat the check here, now that the file system is known to respond.
   return execvp_error(command, 0);

@@ -27,6 +27,7 @@ class FailureUpdate : public client::Pipeline {
     history.history_only = true;
     send(store::script_command(lease, history), [](const redis::Reply&) {});
     if (lease.occurrence.empty()) return;
+
     start.start_only = true;
     start.archives = false;
     start.start = {
@@ -43,6 +44,7 @@ void record_first_failure(const config::Config& config, const job::Job& job, int
   const WallTime now = os::wall_now();
   const bool is_scheduled = !occurrence.details.schedule.empty();
   const bool is_monitored = is_scheduled ? job.schedule.has_value() : job.last_run() != nullptr;
+
   // Store nothing if the servers know the job, the run is late, or the lock is not known to be free
   // and unpaused. In the last two cases the run would have been skipped anyway.
   const bool is_late = to_duration(now - occurrence.details.due) > occurrence.max_delay;

@@ -56,11 +56,14 @@ std::string resolve_exec_error(const config::Config& config, const job::Job& job
   const bool is_done = config.lock.occurrence.exists() && job.occurrence &&
                        job.occurrence->state == job::OccurrenceStatus::State::done;
   if (is_done) return report::origin_text(job.occurrence->starts.front());
+
   // Wait if the lock is held or paused, because a deployment may be replacing the program.
   if (config.lock.wait > Duration() && job.is_available == job::Answer::no) return kProceed;
+
   // Check again, because such a deployment may have finished since the first check.
   const int error = predict_exec_error(config.tree.command.front());
   if (error == 0) return kProceed;
+
   // Do not store a job under a mistaken NAME, because it would stay overdue.
   if (!config.has_unquoted_schedule) record_first_failure(config, job, error, client);
   return kFail;
@@ -69,18 +72,22 @@ std::string resolve_exec_error(const config::Config& config, const job::Job& job
 StepResult check_command(const config::Config& config, ProcessContext& context, Log& log) {
   const int error = predict_exec_error(config.tree.command.front());
   if (error == 0) return std::nullopt;
+
   const std::string problem = report::exec_error_text(config, error);
   const std::string result =
       query_job(config, context, std::bind_front(resolve_exec_error, std::cref(config)));
+
   if (result == kProceed) {
     log.warning(problem + "; checking again when the lock is acquired");
     context.rechecks_command = true;
     return std::nullopt;
   }
+
   if (result == kFail) {
     log.error(problem);
     return {{{core::Ending::not_executable, error}, {config::exec_failure_code(error)}}};
   }
+
   log.warning(report::already_done_text(config.lock, result));
   log.warning(problem);
   notify_already_done(config.tree, config::get_process_env);
@@ -96,12 +103,14 @@ StepResult preflight(const config::Config& config, ProcessContext& context, Log&
         "mount a new /proc, for example with unshare --mount-proc");
     return {{{core::Ending::not_started}, {config::kExitOsError}}};
   }
+
   if (config.lock.occurrence.exists() && is_nested(config, context)) {
     log.error(
         "--once-for and --schedule cannot be used in a nested run: REDLOCK_TOKEN shows that an "
         "outer redlock-run holds this lock; pass the option to that run, or use another NAME");
     return {{{core::Ending::misconfigured}, {config::kExitUsage}}};
   }
+
   return check_command(config, context, log);
 }
 

@@ -49,6 +49,7 @@ void filter_repeated_start(const config::LockConfig& lock, std::vector<report::I
     return incident.notice.kind == store::Notice::Kind::repeated_start;
   });
   if (repeat == incidents.end()) return;
+
   const std::list<RepeatUpdate> updates =
       client.query<RepeatUpdate>(client::Scope::one, lock, repeat->notice);
   if (std::ranges::none_of(updates, &RepeatUpdate::is_recurring)) incidents.erase(repeat);
@@ -62,6 +63,7 @@ void report_once(const config::Config& config, const ProcessContext& context,
   IncidentClient client(config, context, incidents.servers);
   filter_repeated_start(config.lock, incidents.all, client.get());
   if (incidents.all.empty()) return;
+
   std::vector<store::NoticeRequest> requests;
   for (const report::Incident& incident : incidents.all) {
     const store::Reporter self{incident.notice.time + report::kQuietPeriod, incidents.run};
@@ -72,6 +74,7 @@ void report_once(const config::Config& config, const ProcessContext& context,
                         .occurrence = config.lock.occurrence.id,
                         .holder = incident.holder});
   }
+
   const std::vector<client::NoticeVote> votes =
       client::vote_on_notices(client.get(), requests, config.servers.urls.size());
   for (std::size_t i = 0; i < votes.size(); ++i) {

@@ -136,11 +136,13 @@ Runtime::Runtime(const config::Config& config, const ProcessContext& context, Lo
   parameters_.wait_replicas = config.servers.wait_replicas;
   parameters_.replica_timeout = config.lock.timing.node_timeout;
   parameters_.explicit_replica_timeout = config.lock.timing.strict_node_timeout;
+
   std::vector<std::string> names;
   for (std::size_t i = 0; i < config.servers.urls.size(); ++i) {
     add_client(ServerIndex(i), config.servers.urls[i]);
     names.push_back(clients_.back()->name());
   }
+
   if (!config.output.result_file.empty() || !config.output.metrics_file.empty()) {
     recorder_ = std::make_unique<report::Recorder>(run_, config.servers.urls);
   }
@@ -211,10 +213,12 @@ core::Verdict Runtime::run() {
   wall_clock_offset_ = wall_clock_offset();
   feed(core::Begin{});
   feed_server_events();
+
   while (!run_.done()) {
     loop_.wait_until(wakeup());
     process_events();
   }
+
   if (was_killed(verdict_)) terminal_.restore();
   return verdict_;
 }
@@ -233,12 +237,14 @@ void Runtime::process_events() {
   // Detect a clock jump before the timers run, because it shortens the remaining lease time.
   detect_clock_jump();
   feed(core::Tick{});
+
   feed_guard();
   if (std::exchange(resumed_, false)) feed(core::Resumed{});
   feed_signals();
   feed_server_events();
   feed(core::Tick{});
   feed_server_events();
+
   for (const auto& server : clients_) server->set_timeouts(client_timeouts());
   logger_->tick(now_);
   service_manager_.tick(now_);
@@ -263,11 +269,13 @@ TimePoint Runtime::wakeup() const {
 
 void Runtime::feed(const core::RunInput& input) {
   if (run_.done()) return;
+
   logger_->on_input(input, now_);
   service_manager_.on_input(input, now_);
   if (recorder_) recorder_->on_input(input, now_);
   incident_finder_.on_input(input);
   parameters_.details.clock_offset = incident_finder_.clocks().server_offset();
+
   for (const core::RunEffect& effect : run_.step(now_, input)) {
     logger_->on_effect(effect, now_);
     service_manager_.on_effect(effect, now_);
@@ -304,8 +312,10 @@ void Runtime::feed_server_events() {
 void Runtime::check_quota() {
   check_quota_at_ = TimePoint::never();
   if (!log_.is_enabled(LogLevel::warning)) return;
+
   const std::optional<double> share = os::cpu_quota(os::CgroupProcFiles::of_self());
   if (!share || *share > kLowCpuQuota) return;
+
   const Duration margin =
       Duration::milliseconds(std::llround(static_cast<double>(kKillWorkMs) / *share));
   if (config_.lock.timing.kill_margin < margin) logger_->command().on_cpu_quota(*share, margin);
@@ -365,6 +375,7 @@ std::vector<std::string> Runtime::command_environment(const core::Spawn& effect)
     guard::add_occurrence(environment, config_.lock.occurrence.id);
     return environment;
   }
+
   std::optional<config::LeaseDetails> facts = config_.lock.outer_lease;
   auto environment = guard::filter_environment(context_.environment, facts, config_.tree.notify);
   if (!facts) {
@@ -377,6 +388,7 @@ std::vector<std::string> Runtime::command_environment(const core::Spawn& effect)
              .slot = slots > 1 ? core::slot_of(effect.attempt, slots) + 1 : 0,
              .occurrence = config_.lock.occurrence.id};
   }
+
   std::ranges::move(guard::lock_environment(*facts), std::back_inserter(environment));
   return environment;
 }
@@ -388,9 +400,11 @@ void Runtime::spawn(const core::Spawn& effect) {
     const int error = predict_exec_error(config_.tree.command.front());
     if (error != 0) return feed(core::ExecFailed{error});
   }
+
   const guard::ExecArguments command(config_.tree.command, command_environment(effect));
   const TimePoint latest_start =
       std::min(effect.start_by - config_.lock.timing.renew_interval, run_.lease().late_at());
+
   record_foreign_children();
   // Replace the guard of the previous attempt, which exists if it was too late to start COMMAND.
   if (guard_ && guard_->fd() >= 0) loop_.unwatch(guard_->fd());
@@ -406,6 +420,7 @@ void Runtime::feed_guard() {
   if (!guard_) return;
   // When the runner kills the process tree, it must exclude its own lookup processes.
   if (guard_->has_taken_over()) foreign_children_.add(lookups_.children());
+
   std::vector<core::RunInput> inputs = guard_->tick(now_);
   if (std::exchange(guard_ready_, false)) {
     const int fd = guard_->fd();
@@ -413,6 +428,7 @@ void Runtime::feed_guard() {
     if (guard_->fd() < 0 && fd >= 0) loop_.unwatch(fd);
     if (guard_->take_leftover_report()) logger_->command().on_leftovers(guard_->survivors());
   }
+
   for (const core::RunInput& input : inputs) {
     if (std::holds_alternative<core::Unkillable>(input)) {
       logger_->lease().on_survivors(guard_->survivors());
@@ -422,7 +438,9 @@ void Runtime::feed_guard() {
     if (std::holds_alternative<core::StartFailed>(input) && guard_->cgroup_refused()) {
       logger_->command().on_cgroup_refused(context_.cgroup->path());
     }
+
     feed(input);
+
     if (std::holds_alternative<core::Started>(input)) {
       if (!guard_->adopts_orphans()) {
         logger_->on_warning(
@@ -443,8 +461,10 @@ void Runtime::feed_guard() {
 /// session leader, and a timer signal only to the timer's owner.
 bool Runtime::command_received(const os::Signal& signal) const {
   if (!signal.from_kernel || !guard_) return false;
+
   const pid_t command = guard_->command_at(signal.number);
   if (command == 0) return false;
+
   const bool is_session_leader = ::getsid(0) == ::getpid();
   switch (signal.number) {
     case SIGINT:
@@ -464,11 +484,13 @@ void Runtime::feed_signals() {
   // Until the guard exists, read on every call, so that a signal prevents COMMAND's start even if
   // it arrives together with the grant.
   if (!std::exchange(signals_ready_, false) && guard_) return;
+
   // Bounded, so that a flood of signals cannot starve other events.
   constexpr int kMaxSignals = 64;
   for (int left = kMaxSignals; left > 0; --left) {
     const std::optional<os::Signal> signal = inbox_.next();
     if (!signal) return;
+
     if (signal->number == SIGCHLD) {
       // Check whether the guard has died. Its socket reports no EOF while COMMAND hangs in exec.
       guard_ready_ = guard_ != nullptr;
@@ -478,8 +500,10 @@ void Runtime::feed_signals() {
       record_foreign_children();
       continue;
     }
+
     // Ignore a SIGPIPE from the runner's own write to a closed pipe or socket.
     if (signal->number == SIGPIPE && signal->sender == ::getpid()) continue;
+
     const bool from_tree =
         signal->sender > 0 && guard_ && os::descends_from(signal->sender, guard_->pid());
     feed(core::SignalArrived{.number = signal->number,
@@ -492,6 +516,7 @@ void Runtime::feed_signals() {
 void Runtime::suspend_self(int signal) {
   terminal_.before_stop(guard_ ? guard_->pid() : 0);
   os::stop_with_signal(signal);
+
   // Read the clock again, so that the rest of this iteration does not use a time before the stop.
   now_ = os::boot_now();
   resumed_ = true;

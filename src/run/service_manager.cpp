@@ -45,6 +45,7 @@ Duration watchdog_of(config::GetEnv get_env) {
   if (usec == nullptr || !applies_to_self(get_env("WATCHDOG_PID"))) return Duration();
   const std::int64_t span = std::strtoll(usec, nullptr, 10);
   if (span <= 0) return Duration();
+
   // Use a minimum, because more frequent keep-alive messages would crowd out other work.
   constexpr std::int64_t kMinTimeoutUs = 20'000;
   constexpr std::int64_t kMaxTimeoutUs = 1'000'000LL * 3600 * 24 * 365;
@@ -57,6 +58,7 @@ NotifySocket::NotifySocket(const char* address) {
   if (address == nullptr || (address[0] != '/' && address[0] != '@') || address[1] == '\0') return;
   const std::size_t size = std::strlen(address);
   if (size >= sizeof address_.sun_path) return;
+
   address_.sun_family = AF_UNIX;
   std::memcpy(address_.sun_path, address, size);
   // An abstract address starts with a NUL byte and is not NUL-terminated.
@@ -138,6 +140,7 @@ void ServiceManager::tick(TimePoint now) {
     send_stopping_at_ = TimePoint::never();
     send_stopping("COMMAND has ended", now);
   }
+
   if (extend_timeout_at_ <= now) {
     std::string fields;
     if (!ready_) {
@@ -151,6 +154,7 @@ void ServiceManager::tick(TimePoint now) {
     }
     extend_timeout(fields, now);
   }
+
   // Send the keep-alive up to a quarter of the timeout early, to share a wakeup with other events.
   if (!watchdog_at_.is_never() && watchdog_at_ - watchdog_ / 4 <= now) {
     watchdog_at_ = now + watchdog_ / 2;

@@ -100,6 +100,7 @@ config::ProcessExit run_job(const config::Config& config, const os::InheritedSig
     if (!result) result = create_cgroup(config, context, log);
     if (!result) result = run_under_outer_lease(config, context, log);
     if (!result) result = run_under_lock(config, context, log);
+
     report_break(config, context, result->incidents, log);
     report_once(config, context, result->incidents, log);
   } catch (const std::exception& error) {
@@ -107,6 +108,7 @@ config::ProcessExit run_job(const config::Config& config, const os::InheritedSig
     // An exception in one of the reports must not replace the result of the run.
     if (!result) result = report::RunResult{{core::Ending::not_started}, {code}};
   }
+
   report::write_report_files(config, *result, log);
   return result->exit;
 }
