@@ -64,6 +64,7 @@ class RoutedQuery {
   /// Returns the commands for the connected node. If there are none, the connection closes.
   Query::Batch next(const std::vector<Reply>& replies, Duration elapsed) {
     if (handler_.routing == Pipeline::Routing::none) return handler_.next(replies, elapsed);
+
     on_replies(replies);
     if (unsent_.empty()) {
       commands_ = handler_.next(replies_, elapsed);
@@ -71,6 +72,7 @@ class RoutedQuery {
       for (std::size_t i = 0; i < commands_.size(); ++i)
         unsent_.push_back({i, {handler_.endpoint}});
     }
+
     Query::Batch batch;
     for (const Pending& request : std::exchange(unsent_, {})) {
       if (request.route.unresolved_slot) {
@@ -97,10 +99,12 @@ class RoutedQuery {
         resend(request);
         continue;
       }
+
       Reply& result = replies_[request.index];
       result = request.route.is_ask ? *reply++ : first;
       const std::optional<redis::Redirect> redirect = router_.redirect_for(result, query_->node());
       if (!redirect) continue;
+
       if (request.route.is_ask && first.kind == Reply::Kind::error) {
         result = first;  // report the error of ASKING, which has caused the second redirect
       } else {
@@ -113,10 +117,12 @@ class RoutedQuery {
   void resend(Pending request) {
     const redis::Redirect& route = request.route;
     if (route.unresolved_slot) return unsent_.push_back(std::move(request));
+
     if (!router_.follow(route, request.redirects)) {
       replies_[request.index] = {.kind = Reply::Kind::error, .text = redis::kTooManyRedirects};
       return;
     }
+
     // Let only the last command change the handler's node; others may read a history key elsewhere.
     const bool moved = !route.is_ask && request.index + 1 == commands_.size();
     if (moved && handler_.routing == Pipeline::Routing::sticky) handler_.endpoint = route.to;
@@ -128,9 +134,11 @@ class RoutedQuery {
     std::optional<redis::Failure> failure =
         silent_.record(closed->node().display(), closed->waited(), closed->failure());
     if (!failure && !unsent_.empty()) return connect(unsent_.front().route.to);
+
     handler_.server = handler_.endpoint.display();
     handler_.certificate_expiry = closed->certificate_expiry();
     if (!failure) return;
+
     if (closed->node() != handler_.endpoint) {
       failure->reason =
           fmt::format("redirected to {}: {}", closed->node().display(), failure->reason);
@@ -176,6 +184,7 @@ class ServerQueries {
       return;
     }
     if (url_.kind == Url::Kind::sentinel) return ask_sentinels(Sentinels::Need::any);
+
     seeds_ = router_.in_order();
     if (url_.kind == Url::Kind::cluster) return try_seed();
     query({seeds_.front()});
@@ -236,6 +245,7 @@ class ServerQueries {
         silent_.record(url_.display(), os::EventLoop::now() - asked_at_,
                        found.masters.empty() ? std::optional(found.failure) : std::nullopt);
     if (queries_.empty() && !failure) return query({found.masters.front()});
+
     Pipeline& handler = queries_.empty() ? new_handler() : queries_.front().handler();
     if (failure) {
       handler.failure = failure;
@@ -247,6 +257,7 @@ class ServerQueries {
   void try_seed() {
     const Endpoint seed = seeds_.front();
     seeds_.pop_front();
+
     const auto next = [this, seed](const std::vector<Reply>& replies, Duration) {
       if (replies.empty()) return Query::Batch{{"CLUSTER", "SLOTS"}};
       on_slots(replies.front(), seed);
@@ -266,6 +277,7 @@ class ServerQueries {
       const std::vector<Endpoint> masters = redis::parse_masters(reply, seed);
       return query(masters.empty() ? std::vector{seed} : masters);
     }
+
     if (first_failure_) return;
     first_failure_ = redis::classify_unexpected(reply);
     first_failure_->reason.insert(0, "cannot find the masters: CLUSTER SLOTS failed: ");
@@ -276,6 +288,7 @@ class ServerQueries {
     const std::optional<redis::Failure> failure =
         silent_.record(closed->node().display(), closed->waited(), closed->failure());
     if (!queries_.empty()) return;
+
     if (!first_failure_) first_failure_ = failure;
     if (!seeds_.empty()) return try_seed();
     new_handler().failure = first_failure_;
@@ -324,6 +337,7 @@ void BatchClient::run(Scope scope, const AddHandler& add_handler) {
   for (std::size_t i = 0; i < servers_.urls.size(); ++i) {
     all.emplace_back(io_, servers_, timing_, silent_, i, scope, add_handler).start();
   }
+
   const TimePoint started = os::EventLoop::now();
   while (!std::ranges::all_of(all, &ServerQueries::finished)) {
     loop_.wait_until(TimePoint::never());
@@ -332,6 +346,7 @@ void BatchClient::run(Scope scope, const AddHandler& add_handler) {
     // A quorum is enough for a result, so an unresponsive minority gets a shorter timeout.
     for (ServerQueries& server : all) server.on_quorum(os::EventLoop::now() - started);
   }
+
   if (scope != Scope::update) return;
   for (ServerQueries& server : all) server.confirm_master();
   while (!std::ranges::all_of(all, &ServerQueries::finished)) loop_.wait_until(TimePoint::never());
@@ -352,6 +367,7 @@ Query::Batch Pipeline::next(const std::vector<Reply>& replies, Duration took) {
     auto reply = replies.begin();
     for (const OnReply& callback : callbacks) callback(*reply++);
   }
+
   finish_batch();
   return std::exchange(batch_, {});
 }
@@ -374,6 +390,7 @@ void Pipeline::read_status(const redis::Command& command, const OnReply& on_repl
   send(command, [this, command, on_reply](const Reply& reply) {
     if (!redis::needs_fewer_keys(reply) && !redis::is_key_denied(reply.text))
       return on_reply(reply);
+
     // Read lock, pause and queue separately. They fill the reply's elements 0-1, 2 and 3.
     constexpr std::size_t kKeys = 3;
     const auto merged = std::make_shared<Reply>();

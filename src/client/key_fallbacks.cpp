@@ -22,6 +22,7 @@ bool KeyFallbacks::simplify(store::Request& request, const redis::Reply& reply, 
   const bool helps =
       cross_slot || redis::is_script_rejected(reply.text) || redis::is_key_denied(reply.text);
   if (!helps) return false;
+
   const HistoryKey fallback =
       cross_slot && request.history == HistoryKey::standard ? HistoryKey::tagged : HistoryKey::none;
   switch (request.kind) {
@@ -48,6 +49,7 @@ bool KeyFallbacks::simplify(store::Request& request, const redis::Reply& reply, 
         archives_ = true;
         return false;
       }
+
       request.history = history_;
       // Resend only if no request followed: after a release, the acquire would leave the key set.
       return is_last;

@@ -70,18 +70,21 @@ void LeaseClient::send(const core::Request& request) {
     nothing_to_do.reply_code = core::ReplyCode::granted;
     return sinks_.outcome(request.id, std::move(nothing_to_do));
   }
+
   // Ask the Sentinels for the master again before each attempt. After a failover during the wait,
   // the old master could grant a lock that the new one has already granted.
   if (url_.kind == Url::Kind::sentinel && connection_.is_ready() &&
       request.kind == core::RequestKind::acquire) {
     fail_all(redis::transient("disconnected to query the Sentinels again"));
   }
+
   // Ask the Sentinels during each renewal, because a replaced master may still accept writes.
   const bool renews = request.kind == core::RequestKind::renew;
   if (url_.kind == Url::Kind::sentinel && connection_.is_ready() && renews) {
     confirmation_.start_for_renewal(connection_.session().endpoint(), timeouts_.connect,
                                     os::EventLoop::now() + lease_.replica_timeout / 2);
   }
+
   // Abandon a pending WAIT, and send the release over a new connection. A release queued behind the
   // WAIT would be dropped by the server if this process exited first.
   const bool blocked =
@@ -92,12 +95,14 @@ void LeaseClient::send(const core::Request& request) {
     complete(waiting.request, waiting.replication->abandon(waiting.provisional));
     disconnect();
   }
+
   // Send at once, unless a redirect is pending: the request must then follow it to the other node.
   if (connection_.is_ready() && !redirected_.needs_new_connection()) {
     send_script({request});
     connection_.session().flush();
     return set_alarm();
   }
+
   waiting_.push_back({request});
   if (!connection_.is_closed()) return;
   redirected_.forget_ask();
@@ -110,6 +115,7 @@ void LeaseClient::send_script(const Request& request) {
     enqueue(CommandKind::ignored, {"UNSUBSCRIBE", store::waiter_channel(lease_)});
     send_for_occurrence_channel("UNSUBSCRIBE");
   }
+
   const bool long_lived =
       request.kind == core::RequestKind::renew || request.kind == core::RequestKind::queue;
   if (url_.kind == Url::Kind::cluster && long_lived && !std::exchange(knows_hash_slots_, true)) {
@@ -119,12 +125,14 @@ void LeaseClient::send_script(const Request& request) {
   if (lease_.checks_eviction && long_lived && !std::exchange(eviction_checked_, true)) {
     enqueue(CommandKind::memory, {"INFO", "memory"});
   }
+
   if (redirected_.follows_ask()) {
     enqueue(CommandKind::ignored, {"ASKING"});
   }
   const Request sent = fallbacks_.adapt(request);
   enqueue(CommandKind::script, store::script_command(lease_, sent), sent);
   if (request.kind != core::RequestKind::queue) return;
+
   // Subscribe in the same write as the script, to shorten the time in which a notification is lost.
   enqueue(CommandKind::subscribe, {"SUBSCRIBE", store::waiter_channel(lease_)}, request);
   send_for_occurrence_channel("SUBSCRIBE");
@@ -169,6 +177,7 @@ void LeaseClient::on_events(const redis::Session::Events& events) {
   for (const std::string& message : events.messages) {
     sinks_.notification(parse_notification(message));
   }
+
   if (drop_reason_) {
     fail_all(redis::transient(*drop_reason_));
   } else if (events.end) {
@@ -185,6 +194,7 @@ void LeaseClient::on_reply(const Reply& reply) {
   RR_ASSERT(!pending_replies_.empty());
   PendingReply pending_reply = std::move(pending_replies_.front());
   pending_replies_.pop_front();
+
   switch (pending_reply.command) {
     case CommandKind::script:
       on_script_reply(pending_reply.request, reply);
@@ -230,14 +240,17 @@ void LeaseClient::complete(const Request& request, ParsedReply parsed) {
   if (parsed.follow_up == FollowUp::reconnect) {
     drop_reason_ = "connection dropped after: " + parsed.outcome.reason;
   }
+
   const bool renewed =
       parsed.outcome.reply_code == core::ReplyCode::granted &&
       (request.kind == core::RequestKind::renew || request.kind == core::RequestKind::heal);
+
   // After the release, ask the Sentinels whether the node is still the master. If it is not, the
   // write will be lost: a replaced master accepts writes for some seconds, then discards them.
   const bool ends_run = request.end && url_.kind == Url::Kind::sentinel && !drop_reason_;
   if (ends_run)
     confirmation_.start_for_release(connection_.session().endpoint(), timeouts_.connect);
+
   if ((renewed || ends_run) && confirmation_.in_progress())
     return confirmation_.hold(request.id, std::move(parsed.outcome));
   sinks_.outcome(request.id, std::move(parsed.outcome));
@@ -245,12 +258,14 @@ void LeaseClient::complete(const Request& request, ParsedReply parsed) {
 
 void LeaseClient::disconnect() {
   confirmation_.cancel();
+
   const bool was_ready = connection_.is_ready();
   connection_.close();
   peer_.reset();
   alarm_.set(TimePoint::never());
   subscribed_ = false;
   drop_reason_.reset();
+
   if (was_ready) sinks_.link(Link::down);
 }
 
@@ -262,6 +277,7 @@ void LeaseClient::fail_all(const Failure& failure) {
   }
   for (const Request& request : redirected_.cancel()) sinks_.outcome(request.id, outcome);
   for (const Request& request : std::exchange(waiting_, {})) sinks_.outcome(request.id, outcome);
+
   disconnect();
 }
 
@@ -283,6 +299,7 @@ void LeaseClient::on_alarm() {
     router_.avoid(connection_.session().endpoint());
     return fail_all(redis::transient("no reply for " + printable(timeouts_.reply)));
   }
+
   // If the Sentinels have not replied in time, report the renewals anyway, so the lease continues.
   if (now >= confirmation_.deadline()) confirmation_.report_held();
   set_alarm();
@@ -300,10 +317,12 @@ void LeaseClient::on_ready() {
   knows_hash_slots_ = false;
   if (lease_.multiple_servers) peer_ = redis::peer_of(connection_.session().fd());
   sinks_.link(Link::up);
+
   for (const Request& request : redirected_.take()) send_script(request);
   if (!redirected_.follows_ask()) {
     for (const Request& request : std::exchange(waiting_, {})) send_script(request);
   }
+
   connection_.session().flush();
   set_alarm();
 }
@@ -320,21 +339,25 @@ void LeaseClient::send_wait(PendingReply pending_reply) {
 
 void LeaseClient::on_script_reply(const Request& request, const Reply& reply) {
   if (url_.kind == Url::Kind::cluster && is_redirected(request, reply)) return;
+
   ParsedReply parsed = parse_script_reply(url_, lease_, request, reply);
   if (request.kind == core::RequestKind::queue) {
     pending_replies_.front().provisional = std::move(parsed);
     return;
   }
+
   if (Request simple = request;
       !lease_.outer_fence && fallbacks_.simplify(simple, reply, pending_replies_.empty())) {
     send_script(simple);
     return connection_.session().flush();
   }
+
   if (lease_.wait_replicas > 0 && needs_replication(request, parsed.outcome.reply_code)) {
     return send_wait({.request = request,
                       .provisional = std::move(parsed),
                       .replication = ReplicationWait(lease_)});
   }
+
   if (parsed.follow_up == FollowUp::confirm_absence ||
       parsed.follow_up == FollowUp::explain_no_eval) {
     if (parsed.follow_up == FollowUp::explain_no_eval) sinks_.link(Link::suspect);
@@ -343,6 +366,7 @@ void LeaseClient::on_script_reply(const Request& request, const Reply& reply) {
     pending_replies_.back().provisional = std::move(parsed);
     return;
   }
+
   complete(request, std::move(parsed));
 }
 
@@ -351,12 +375,14 @@ void LeaseClient::on_script_reply(const Request& request, const Reply& reply) {
 /// If the request was not executed here, or only in part, queues it again and returns true.
 bool LeaseClient::is_redirected(const Request& request, const Reply& reply) {
   if (!redirected_.intercept(request, reply, connection_.session().endpoint())) return false;
+
   if (const redis::Redirect& redirect = *redirected_.redirect(); redirect.unresolved_slot) {
     // Ask for the target's address. follow_redirect() is not called until the reply has arrived.
     const auto kind = redirect.is_ask ? CommandKind::cluster_nodes : CommandKind::cluster_slots;
     enqueue(kind, redis::address_request(redirect));
     connection_.session().flush();
   }
+
   if (request.kind == core::RequestKind::queue) pending_replies_.front().redirected = true;
   return true;
 }
@@ -370,6 +396,7 @@ void LeaseClient::follow_redirect() {
     const core::Outcome outcome = store::to_outcome(*route.failure);
     for (const Request& request : redirected_.take()) sinks_.outcome(request.id, outcome);
   }
+
   if (redirected_.requests().empty() && waiting_.empty()) return;
   if (route.to) return connection_.open_at(*route.to);
   connection_.open();

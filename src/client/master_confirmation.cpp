@@ -50,6 +50,7 @@ void MasterConfirmation::cancel() {
 /// repeats it, because no later request would detect the loss.
 void MasterConfirmation::on_found(const Sentinels::Found& found) {
   if (found.superseded) return callbacks_.replaced(failover_of(found.masters.front()));
+
   const bool counts =
       sentinels_.need() == Sentinels::Need::all ? !found.masters.empty() : found.agreed;
   if (counts && found.masters.front() != master_) {
@@ -57,6 +58,7 @@ void MasterConfirmation::on_found(const Sentinels::Found& found) {
         fmt::format("the Sentinels report that the master has changed from {} to {}",
                     master_.display(), found.masters.front().display())));
   }
+
   report_held();
 }
 

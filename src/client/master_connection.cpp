@@ -89,10 +89,12 @@ void MasterConnection::on_found(const Sentinels::Found& found) {
     failure.transient = found.failure.transient || found.masters.size() > 1;
     return fail(failure);
   }
+
   if (state_ == State::verifying && found.masters.front() == session_->endpoint()) {
     become_ready();
     return callbacks_.events({.ready = true});
   }
+
   const TimePoint now = os::EventLoop::now();
   // Restart the connect timeout, so that slow Sentinels are not reported as a slow master.
   if (!failure_) deadline_ = now + timeout_;
@@ -107,12 +109,14 @@ void MasterConnection::open_next(TimePoint now) {
   options.master = url_.kind == Url::Kind::sentinel;
   options.cluster = url_.kind == Url::Kind::cluster;
   options.checks_wait = checks_wait_;
+
   const redis::Endpoint to = candidates_.front();
   candidates_.pop_front();
   opened_at_ = now;
   session_ = std::make_unique<redis::Session>(
       io_, to, options, [this](const redis::Session::Events& events) { on_events(events); });
   state_ = State::connecting;
+
   // The remaining candidates get equal shares of the remaining time.
   const auto shares = static_cast<std::int64_t>(candidates_.size()) + 1;
   // Allow cached addresses as a fallback for DNS, except for a new lock, which needs current ones.
@@ -127,6 +131,7 @@ void MasterConnection::on_events(redis::Session::Events events) {
       events.end->reason.insert(0, endpoint.display() + ": ");
     return callbacks_.events(events);
   }
+
   // Until the master is connected, the end of a session concerns only this candidate.
   const std::optional<Failure> end = std::exchange(events.end, std::nullopt);
   events.ready = false;
@@ -140,6 +145,7 @@ void MasterConnection::on_session_ready() {
   const TimePoint now = os::EventLoop::now();
   if (url_.kind != Url::Kind::sentinel || now - opened_at_ <= kMinFailoverTime)
     return become_ready();
+
   state_ = State::verifying;
   ask_sentinels();
 }
@@ -153,6 +159,7 @@ void MasterConnection::become_ready() {
 /// the deadline in case of a failover. Other requests fail, and the lease retries them later.
 void MasterConnection::on_connect_failed(Failure failure) {
   if (url_.kind == Url::Kind::server) return fail(failure);
+
   const Demand demand = callbacks_.demand();
   const bool permanent = !failure.is_retryable();
   router_.avoid(session_->endpoint());
@@ -161,14 +168,18 @@ void MasterConnection::on_connect_failed(Failure failure) {
   const bool no_failover = url_.kind == Url::Kind::cluster && !demand.redirected;
   if (!no_failover && !permanent) failure.transient = true;
   callbacks_.unreachable(failure);
+
   if (!failure_) failure_ = failure;
   if (failure.transient) failure_->transient = true;
+
   const TimePoint now = os::EventLoop::now();
   const bool repeats = !permanent && !no_failover && demand.urgent;
   if (now >= deadline_ || (candidates_.empty() && !repeats)) return fail(*failure_);
+
   session_.reset();
   sentinels_.stop();
   if (!candidates_.empty()) return open_next(now);
+
   state_ = State::backoff;
   backoff_.set(std::min(now + kRetryDelay, deadline_));
 }

@@ -74,10 +74,12 @@ std::vector<NoticeVote> vote_on_notices(BatchClient& client, const Requests& req
                                         std::size_t servers, const std::set<std::size_t>& failing) {
   const std::list<NoticeUpdate> updates =
       client.query<NoticeUpdate>(Scope::one, RequestsByServer(servers, requests));
+
   std::vector<NoticeVote> votes(requests.size());
   RequestsByServer corrections(servers);
   for (std::size_t i = 0; i < requests.size(); ++i) {
     const store::Reporter& candidate = requests[i].candidate;
+
     std::vector<std::optional<store::Reporter>> replies;
     for (const NoticeUpdate& update : updates) {
       const NoticeReply& reply = update.replies[i];
@@ -88,13 +90,16 @@ std::vector<NoticeVote> vote_on_notices(BatchClient& client, const Requests& req
       votes[i].errors[update.server_index] = update.server + ": " + failure->reason;
       if (is_outage(*failure)) votes[i].has_outage = true;
     }
+
     const auto failures =
         static_cast<std::size_t>(std::count(replies.begin(), replies.end(), std::nullopt));
     votes[i].is_stored = failures < std::min(replies.size(), core::quorum_of(servers));
+
     const store::Reporter reporter = has_only_copies(updates, i, candidate)
                                          ? candidate
                                          : core::select_reporter(candidate, replies, servers);
     votes[i].is_reporter = reporter == candidate;
+
     // The reporter overwrites the copies. Any other process replaces its candidate with a copy
     // wherever that was stored, for example on a restarted server. Otherwise the quiet periods of
     // the servers would end at different times, and possibly no process would win a quorum again.
@@ -106,6 +111,7 @@ std::vector<NoticeVote> vote_on_notices(BatchClient& client, const Requests& req
         corrections[update.server_index].push_back(correction_of(requests[i], stored));
     }
   }
+
   if (!std::ranges::all_of(corrections, &Requests::empty))
     client.query<NoticeUpdate>(Scope::one, corrections);
   return votes;

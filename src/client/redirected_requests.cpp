@@ -42,10 +42,12 @@ RedirectedRequests::Route RedirectedRequests::follow() {
   const std::optional<redis::Redirect> redirect = std::exchange(redirect_, std::nullopt);
   follows_ask_ = false;
   if (!redirect) return {};
+
   if (router_.follow(*redirect, redirects_)) {
     follows_ask_ = redirect->is_ask;
     return {.to = redirect->to};
   }
+
   redirects_ = 0;
   redis::Failure disagreement = redis::failed(redis::kTooManyRedirects);
   disagreement.transient = true;

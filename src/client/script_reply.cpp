@@ -18,12 +18,15 @@ store::ParsedReply parse_script_reply(const redis::Url& url, const store::LeaseP
     return {store::to_outcome(redis::failed(redis::server_error_text(reply.text))),
             store::FollowUp::reconnect};
   }
+
   const bool joins = lease.outer_fence && (request.kind == core::RequestKind::acquire ||
                                            request.kind == core::RequestKind::heal);
   if (joins) return store::parse_join_reply(reply, *lease.outer_fence);
+
   store::ParsedReply parsed = request.reads_starts ? store::parse_once_reply(reply)
                                                    : store::parse_reply(request.kind, reply);
   parsed.outcome.pause_hidden = request.checks_pause && request.pause == store::PauseCheck::skip;
+
   const store::scripts::Code code{reply.elements.empty() ? 0 : reply.elements[0].integer};
   if (parsed.outcome.reply_code == core::ReplyCode::misconfigured &&
       code == store::scripts::Code::invalid_counter) {

@@ -40,6 +40,7 @@ bool is_partitioned(std::string_view error) {
 std::optional<Endpoint> parse_node(const Reply& node, const Endpoint& from) {
   const std::int64_t port = node.elements.size() >= 2 ? node.elements[1].integer : 0;
   if (port <= 0 || port > 65'535) return std::nullopt;
+
   std::string host = node.elements[0].text;
   if (host == "?" && node.elements.size() > 3) {
     const std::vector<Reply>& metadata = node.elements[3].elements;
@@ -101,6 +102,7 @@ std::optional<Endpoint> parse_importing_node(const Reply& reply, std::int64_t sl
 
 std::optional<Redirect> parse_redirect(const Reply& reply, const Endpoint& from) {
   if (reply.kind != Reply::Kind::error) return std::nullopt;
+
   // A redirect has the form "MOVED SLOT HOST:PORT" or "ASK SLOT HOST:PORT".
   std::string_view text = reply.text;
   const std::string_view code = take_field(text, " ");
@@ -108,6 +110,7 @@ std::optional<Redirect> parse_redirect(const Reply& reply, const Endpoint& from)
   const std::string slot(take_field(text, " "));
   const std::optional<Endpoint> to = parse_host_port(text, from);
   if (!to) return std::nullopt;
+
   Redirect redirect{.to = *to, .is_ask = code == "ASK"};
   if (text.substr(0, text.rfind(':')) == "?") redirect.unresolved_slot = std::atoll(slot.c_str());
   return redirect;
@@ -131,6 +134,7 @@ std::vector<Endpoint> parse_migration_targets(const Reply& nodes, const Reply& s
   std::vector<Endpoint> targets;
   for (const std::string& id : target_ids(nodes.text, "->-")) {
     std::optional<Endpoint> target = node_by_id(nodes.text, id, from);
+
     // Prefer the node's address in CLUSTER SLOTS, which omits only masters without slots.
     for (const Reply& range : slots.elements) {
       for (const Reply& node : range.elements) {
@@ -138,6 +142,7 @@ std::vector<Endpoint> parse_migration_targets(const Reply& nodes, const Reply& s
         if (const auto address = parse_node(node, from)) target = address;
       }
     }
+
     if (target) add(targets, *target);
   }
   return targets;
@@ -152,6 +157,7 @@ std::deque<Endpoint> Router::in_order() const {
   if (owner_) all.push_back(*owner_);
   for (const Endpoint& seed : seeds_) add(all, seed);
   for (const Endpoint& node : known_) add(all, node);
+
   if (avoided_ && std::erase(all, *avoided_) > 0) all.push_back(*avoided_);
   all.resize(std::min(all.size(), kMaxNodes));
   return {all.begin(), all.end()};
@@ -161,6 +167,7 @@ std::optional<Redirect> Router::redirect_for(const Reply& reply, const Endpoint&
   if (auto redirect = parse_redirect(reply, from)) return redirect;
   if (kind_ != Url::Kind::cluster || reply.kind != Reply::Kind::error) return std::nullopt;
   if (!is_partitioned(reply.text)) return std::nullopt;
+
   // Try another node, because the rest of the cluster may have elected a new owner for the slot.
   avoid(from);
   partitioned_.push_back(from);

@@ -95,11 +95,13 @@ Result<std::unique_ptr<Connection>> Connection::open(os::EventLoop& loop, const 
   const auto* to = reinterpret_cast<const sockaddr*>(&address.storage);
   UniqueFd fd(::socket(to->sa_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
   if (!fd) return Error{error_text(std::strerror(errno))};
+
   if (to->sa_family != AF_UNIX) {
     const int on = 1;
     // A failure is ignored, because TCP_NODELAY only reduces the latency.
     static_cast<void>(::setsockopt(fd.get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof on));
   }
+
   if (::connect(fd.get(), to, address.length) != 0 && errno != EINPROGRESS) {
     return Error{error_text(std::strerror(errno))};
   }
@@ -131,6 +133,7 @@ void Connection::finish_connecting() {
     events_.error = no_reply(error_text(std::strerror(error)));
     return;
   }
+
   redisOptions options{};
   options.type = REDIS_CONN_USERFD;
   options.endpoint.fd = connecting_.release();
@@ -138,11 +141,13 @@ void Connection::finish_connecting() {
   context_.reset(redisConnectWithOptions(&options));
   RR_ASSERT(context_ != nullptr && context_->err == 0);
   limit_replies(*context_->reader, elements_);
+
   if (!tls_) {
     loop_.set_interest(fd_, {.readable = true});
     events_.connected = true;
     return;
   }
+
   in_handshake_ = tls_->begin(*context_);
   if (in_handshake_) {
     handshake();
@@ -179,10 +184,12 @@ void Connection::on_ready(os::Readiness readiness) {
     if (readiness.writable) flush();
     check_error();
   }
+
   if (events_.error) {
     failed_ = true;
     loop_.unwatch(fd_);
   }
+
   if (!events_.connected && events_.replies.empty() && events_.messages.empty() && !events_.error) {
     return;
   }
@@ -195,6 +202,7 @@ void Connection::read() {
     if (context_->err != 0) return;
     if (tls_) TlsSession::clear_errors();
     if (redisBufferRead(context_.get()) != REDIS_OK) return;
+
     void* found = nullptr;
     while (!events_.error && redisGetReplyFromReader(context_.get(), &found) == REDIS_OK &&
            found != nullptr) {
@@ -202,6 +210,7 @@ void Connection::read() {
       elements_ = 0;
       on_reply(to_reply(*static_cast<const redisReply*>(found)));
     }
+
     if (context_->reader->len > kMaxReplyBytes && !events_.error) {
       events_.error = misconfigured(
           "a reply is larger than 16 MB; check host and port, and look for a key with a very long "
@@ -228,8 +237,10 @@ void Connection::on_reply(Reply reply) {
 /// Sets `events_.error` after a hiredis error, or a failed TLS handshake, which bypasses hiredis.
 void Connection::check_error(bool handshake_failed) {
   if ((context_->err == 0 && !handshake_failed) || events_.error) return;
+
   if (tls_) events_.error = tls_->failure(has_replied_);
   if (events_.error) return;
+
   if (handshake_failed) {
     events_.error = transient(
         "the server closed the connection during the TLS handshake; it may be restarting, or have "
@@ -253,12 +264,14 @@ void Connection::check_error(bool handshake_failed) {
 
 void Connection::command(const std::vector<std::string>& arguments) {
   RR_ASSERT(context_ != nullptr);
+
   std::vector<const char*> texts;
   std::vector<std::size_t> lengths;
   for (const std::string& argument : arguments) {
     texts.push_back(argument.data());
     lengths.push_back(argument.size());
   }
+
   // Queuing fails only after a connection error, which on_ready() reports.
   const int queued = redisAppendCommandArgv(context_.get(), static_cast<int>(texts.size()),
                                             texts.data(), lengths.data());
@@ -267,6 +280,7 @@ void Connection::command(const std::vector<std::string>& arguments) {
 
 void Connection::flush() {
   if (failed_ || context_ == nullptr || in_handshake_) return;
+
   int done = 1;
   // After a failed write, watch the socket anyway, so that on_ready() reports the error.
   if (tls_ && context_->err == 0) TlsSession::clear_errors();

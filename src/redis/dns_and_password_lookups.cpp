@@ -37,6 +37,7 @@ class ForkedLookup : public Lookups::Lookup {
       // Read /dev/null instead: its EOF makes the event loop, not this call, report the failure.
       child_.pipe.reset(::open("/dev/null", O_RDONLY | O_CLOEXEC));
     }
+
     if (child_.pipe)
       loop_.watch(child_.pipe.get(), {.readable = true}, [this](os::Readiness) { read(); });
   }
@@ -47,11 +48,13 @@ class ForkedLookup : public Lookups::Lookup {
     ::prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0);
     if (::getppid() != parent) ::_exit(0);
     ::prctl(PR_SET_NAME, "redlock-lookup");
+
     // Start a process group, so that the lookup can be killed together with its descendants.
     ::setpgid(0, 0);
     // Close the runner's descriptors, or the guard would see no EOF when the runner dies.
     int kept[] = {out};
     os::close_all_except(kept);
+
     // The result fits into the pipe buffer, so one write is enough.
     const std::string text = work();
     if (::write(out, text.data(), text.size()) < 0) ::_exit(1);
@@ -60,6 +63,7 @@ class ForkedLookup : public Lookups::Lookup {
   void read() {
     if (child_.read(text_)) return;
     kill_child();
+
     // The callback may destroy this object.
     const Done done = std::move(done_);
     const std::string text = std::move(text_);
@@ -70,6 +74,7 @@ class ForkedLookup : public Lookups::Lookup {
     if (child_.pipe) loop_.unwatch(child_.pipe.get());
     child_.pipe.reset();
     if (child_.pid == 0) return;
+
     ::kill(-child_.pid, SIGKILL);
     child_.kill();
     child_.wait();
@@ -93,6 +98,7 @@ std::string find(const std::string& host, std::uint16_t port) {
   const Result<std::vector<os::Address>> found = os::find_addresses(host, port);
   if (!found.ok())
     return (found.error().transient ? kTransientTag : kErrorTag) + found.error().message;
+
   const std::vector<os::Address>& addresses = found.value();
   std::string text(1, kSuccessTag);
   text.append(reinterpret_cast<const char*>(addresses.data()),
@@ -108,6 +114,7 @@ Result<std::vector<os::Address>> parse_addresses(const std::string& host, const 
     return Error{.message = fmt::format("cannot resolve '{}': {}", host, text.substr(1)),
                  .transient = text.front() == kTransientTag};
   }
+
   std::vector<os::Address> addresses((text.size() - 1) / sizeof(os::Address));
   std::memcpy(addresses.data(), text.data() + 1, addresses.size() * sizeof(os::Address));
   return addresses;
@@ -132,9 +139,11 @@ std::string fetch(const PasswordSource& source, const os::InheritedSignals& sign
   ::signal(SIGCHLD, SIG_DFL);  // required to get the command's exit status
   // Do not let the password command read stdin, which belongs to COMMAND.
   os::detach_stdio(false);
+
   // Change to the runner's original directory. If that fails, stay here, since absolute paths still
   // work, unless this directory was deleted: a shell would complain about that.
   if (::chdir(source.directory.c_str()) != 0 && current_directory().empty()) os::detach_cwd();
+
   const Result<std::string> password = read_password(source);
   return password.ok() ? kSuccessTag + password.value() : kErrorTag + password.error().message;
 }
@@ -157,6 +166,7 @@ std::unique_ptr<Lookups::Lookup> ForkedLookups::resolve(const std::string& host,
   const std::vector<os::Address> known = os::find_in_hosts_file(host, port);
   if (!known.empty())
     return std::make_unique<CompletedLookup>(loop_, [done, known] { done(known); });
+
   return std::make_unique<ForkedLookup>(
       loop_, children_, [&] { return find(host, port); },
       [host, done = std::move(done)](const std::string& text) {
@@ -180,6 +190,7 @@ template <class T>
 Subscription SharedLookup<T>::request(Done done) {
   auto subscription = std::make_shared<Done>(std::move(done));
   subscribers_.push_back(subscription);
+
   if (!running_) {
     started_at_ = os::EventLoop::now();
     alarm_.set(started_at_ + timeout_);
@@ -192,12 +203,14 @@ template <class T>
 void SharedLookup<T>::finish(const Result<T>& result) {
   running_.reset();
   alarm_.set(TimePoint::never());
+
   if (result.ok()) {
     last_ = result.value();
     const TimePoint now = os::EventLoop::now();
     const Duration elapsed = now - started_at_;
     reusable_until_ = elapsed < kSlowLookup ? now : now + std::max(elapsed * 2, kMinReuse);
   }
+
   for (const std::weak_ptr<Done>& subscriber : std::exchange(subscribers_, {})) {
     if (const std::shared_ptr<Done> done = subscriber.lock()) (*done)(result);
   }

@@ -30,6 +30,7 @@ std::optional<Address> numeric_address(const std::string& host, std::uint16_t po
   v4.sin_family = AF_INET;
   v4.sin_port = htons(port);
   if (::inet_pton(AF_INET, host.c_str(), &v4.sin_addr) == 1) return to_address(v4);
+
   sockaddr_in6 v6{};
   v6.sin6_family = AF_INET6;
   v6.sin6_port = htons(port);
@@ -50,6 +51,7 @@ std::string canonical_host(std::string host) {
   host = ascii_lower(host);
   if (host.size() > 1 && host.back() == '.') host.pop_back();
   if (host == "localhost") return "127.0.0.1";
+
   std::array<unsigned char, sizeof(in6_addr)> binary{};
   std::array<char, INET6_ADDRSTRLEN> text{};
   if (::inet_pton(AF_INET6, host.c_str(), binary.data()) != 1) return host;
@@ -128,6 +130,7 @@ Peer peer_of(int fd) {
   if (::getpeername(fd, reinterpret_cast<sockaddr*>(&remote), &length) != 0) return {};
   length = sizeof local;
   if (::getsockname(fd, reinterpret_cast<sockaddr*>(&local), &length) != 0) return {};
+
   Peer peer = read_address(remote);
   peer.is_local = peer.is_local || peer.address == read_address(local).address;
   return peer;

@@ -125,10 +125,12 @@ bool matches(const ErrorRow& row, std::string_view error) {
     // An error about an unknown command quotes its arguments, which may contain any phrase.
     return !error.starts_with("ERR unknown command") && error.find(row.text) != std::string::npos;
   }
+
   if (matches_at(error, 0, row.text)) return true;
   // Also match the code after "ERR ", which some services put before it.
   if (error.starts_with("ERR ") && matches_at(error, 4, row.text)) return true;
   if (!is_script_error(error)) return false;
+
   for (std::size_t i = error.find(row.text); i != std::string_view::npos;
        i = error.find(row.text, i + 1)) {
     if (!is_word_character(error[i - 1]) && matches_at(error, i, row.text)) return true;
@@ -209,10 +211,12 @@ std::string server_error_text(std::string_view error) {
     error.remove_prefix(script + kScript.size());
     error.remove_prefix(std::min(error.find_first_not_of(": 0123456789-"), error.size()));
   }
+
   // Remove the prefix of Redis 8 in "ERR ACL failure in script: No permissions to run ...".
   constexpr std::string_view kAclFailure = "ACL failure in script: ";
   const std::size_t acl = error.find(kAclFailure);
   if (acl != std::string_view::npos) error.remove_prefix(acl + kAclFailure.size());
+
   for (const std::string_view tail : {", with args", " script: "}) {
     error = error.substr(0, error.find(tail));
   }
@@ -223,6 +227,7 @@ Failure classify_error(std::string_view error, bool password_withheld) {
   std::string reason = error.empty() ? "empty error reply" : server_error_text(error);
   const ErrorRow* const row = find_row(error);
   if (row == nullptr) return failed(std::move(reason));
+
   const std::string_view remedy =
       row->remedy == kPasswordRemedy && password_withheld ? kNestedPasswordRemedy : row->remedy;
   if (!remedy.empty()) reason += " (" + std::string(remedy) + ")";
@@ -243,12 +248,14 @@ std::string_view rejected_password_hint(std::string_view password, bool withheld
     return withheld ? kNestedPasswordRemedy
                     : "the URL has a user but no password; for only a password, use :PASSWORD@";
   }
+
   const auto is_space = [](char c) { return std::isspace(static_cast<unsigned char>(c)) != 0; };
   if (is_space(password.back()) || password.ends_with("\u00A0"))
     return "the password ends with white space";
   if (is_space(password.front()) || password.starts_with("\u00A0"))
     return "the password begins with white space";
   if (password.starts_with("\uFEFF")) return "the password begins with a byte order mark";
+
   const char first = password.front();
   if ((first == '"' || first == '\'') && password.back() == first)
     return "the password is enclosed in quotes, which are sent as part of it";
@@ -292,9 +299,11 @@ std::string_view role_name(const Reply& role) {
 std::optional<Failure> check_auth_reply(const Reply& reply) {
   if (reply.kind == Reply::Kind::status) return std::nullopt;
   if (reply.kind != Reply::Kind::error) return unexpected_reply();
+
   Failure failure = classify_unexpected(reply);
   const bool has_code = !reply.text.starts_with("ERR ");
   if (failure.kind == Kind::failed && (has_code || is_server_state(reply.text))) return failure;
+
   failure = {
       .kind = Kind::refused, .reason = server_error_text(reply.text), .cause = failure.cause};
   return rejects_credentials(reply.text) ? failure : unproven(failure);
@@ -303,13 +312,16 @@ std::optional<Failure> check_auth_reply(const Reply& reply) {
 std::optional<Failure> check_select_reply(const Reply& reply) {
   if (reply.kind == Reply::Kind::status) return std::nullopt;
   if (reply.kind != Reply::Kind::error) return unexpected_reply();
+
   const bool has_code = !reply.text.starts_with("ERR ");
   if (has_code || is_server_state(reply.text)) return classify_unexpected(reply);
+
   if (reply.text.find("cluster mode") != std::string::npos) {
     return misconfigured(server_error_text(reply.text) +
                          " (databases in a cluster require Valkey 9; remove the number from the "
                          "URL and use --prefix)");
   }
+
   const bool unsupported = reply.text.starts_with("ERR unknown command");
   const Failure failure =
       misconfigured(server_error_text(reply.text) +
@@ -332,6 +344,7 @@ std::optional<Failure> check_wait_permission(const Reply& reply) {
   // Ignore a replica's rejection of WAIT: its reply to the script will redirect to the master.
   if (reply.text.starts_with("ERR WAIT cannot be used with")) return std::nullopt;
   if (is_server_state(reply.text)) return classify_unexpected(reply);
+
   const Failure failure{Kind::refused,
                         server_error_text(reply.text) + " (--wait-replicas needs WAIT)"};
   return is_command_unavailable(reply.text) ? failure : unproven(failure);

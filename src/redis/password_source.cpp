@@ -33,6 +33,7 @@ Result<std::string> from_file(const std::string& name) {
   if (!text.ok()) {
     return Error{fmt::format("the password file {}: {}", shown, text.error().message)};
   }
+
   std::string password = first_line(text.value());
   if (password.empty()) return Error{fmt::format("the password file {} is empty", shown)};
   return password;
@@ -44,6 +45,7 @@ Result<std::string> from_command(const std::string& command) {
   if (!output) {
     return Error{fmt::format("--password-command cannot be started: {}", std::strerror(errno))};
   }
+
   std::string password = first_line(output->text);
   if (output->status != 0) return Error{"--password-command " + describe_exit(output->status)};
   if (password.empty()) return Error{"--password-command printed nothing"};

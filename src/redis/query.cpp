@@ -39,10 +39,12 @@ void Query::on_events(const Session::Events& events) {
     certificate_ends_ = session_->certificate_expiry();
     batch_.empty() ? next_batch({}) : send_batch();
   }
+
   for (const Reply& reply : events.replies) {
     if (!session_) return;
     replies_.push_back(reply);
     if (replies_.size() < batch_.size()) continue;
+
     const std::vector<Reply> replies = std::exchange(replies_, {});
     if (session_->can_authenticate() && requires_authentication(reply.text)) {
       alarm_.set(TimePoint::never());
@@ -51,6 +53,7 @@ void Query::on_events(const Session::Events& events) {
       next_batch(replies);
     }
   }
+
   if (events.end && session_) end(events.end);
 }
 

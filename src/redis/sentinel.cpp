@@ -35,6 +35,7 @@ SessionOptions sentinel_session_options(const Url& url, const SentinelCredential
             .password_withheld = url.password_withheld,
             .sentinel = true};
   }
+
   return {.tls = url.tls,
           .user = url.user,
           .password = url.password,
@@ -82,8 +83,10 @@ void Sentinels::start(Duration timeout, Need need) {
   stop();
   need_ = need;
   started_at_ = os::EventLoop::now();
+
   Query::Batch batch{master_address_request(url_)};
   if (need != Need::any) batch.insert(batch.begin(), master_state_request(url_));
+
   for (const Endpoint& sentinel : url_.endpoints) {
     Vote& one = votes_.emplace_back();
     const auto next = [this, &one, batch](const std::vector<Reply>& replies, Duration) {
@@ -98,6 +101,7 @@ void Sentinels::start(Duration timeout, Need need) {
       one.failure.reason = sentinel_failure_text(one.failure, url_);
       check_complete();
     };
+
     one.query = std::make_unique<Query>(io_, sentinel, sentinel_session_options(url_, credentials_),
                                         next, done);
     one.query->start(timeout, need != Need::majority);
@@ -112,6 +116,7 @@ void Sentinels::stop() {
 void Sentinels::parse_address(Vote& vote, const Reply& reply) const {
   vote.master = parse_master_address(reply);
   if (vote.master) return;
+
   if (reply.kind == Reply::Kind::nil) {
     vote.failure =
         misconfigured(fmt::format("unknown master name '{}'", printable(url_.master, 255)));
@@ -127,6 +132,7 @@ void Sentinels::parse_address(Vote& vote, const Reply& reply) const {
 
 void Sentinels::parse_state(Vote& vote, const Reply& state) {
   vote.epoch = parse_integer<std::uint64_t>(master_field(state, "config-epoch")).value_or(0);
+
   // The promotion is over in the states reconf_* and update_config, which report the new master.
   const std::string failover = master_field(state, "failover-state");
   vote.promotes =
@@ -138,6 +144,7 @@ bool Sentinels::is_superseded(const Endpoint& master) const {
   for (const Vote& vote : votes_) {
     if (vote.master == master) epoch = std::max(epoch, vote.epoch);
   }
+
   return std::ranges::any_of(votes_, [&](const Vote& vote) {
     return vote.master == master ? vote.promotes : vote.epoch > epoch;
   });
@@ -165,11 +172,13 @@ Sentinels::Found Sentinels::found() const {
     }
   }
   if (found.masters.empty()) return found;
+
   const auto votes_for = [this](const Endpoint& master) {
     return std::ranges::count(votes_, std::optional(master), &Vote::master);
   };
   const auto winner = std::ranges::max_element(found.masters, {}, votes_for);
   std::rotate(found.masters.begin(), winner, winner + 1);
+
   found.agreed = votes_for(found.masters.front()) > std::ssize(votes_) / 2;
   found.superseded = is_superseded(found.masters.front());
   return found;
@@ -180,6 +189,7 @@ void Sentinels::check_complete() {
   const bool all_finished = std::ranges::all_of(votes_, &Vote::finished);
   if ((all.agreed && need_ == Need::any) || all_finished) return finish();
   if (all.masters.empty() || grace_timer_.is_set()) return;
+
   const TimePoint now = os::EventLoop::now();
   if (need_ != Need::majority) return grace_timer_.set(now + kGracePeriod);
   if (all.agreed)

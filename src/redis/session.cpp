@@ -24,6 +24,7 @@ SessionOptions session_options(const Url& url) {
                          .password_changes = url.password_changes,
                          .password_withheld = url.password_withheld,
                          .db = url.db};
+
   // Accept certificates for the seeds' names too, because a cluster may announce only addresses.
   for (const Endpoint& seed : url.endpoints) {
     const bool named = url.kind == Url::Kind::cluster && !is_numeric(seed.host);
@@ -43,11 +44,14 @@ void Session::start(TimePoint since, Duration timeout, bool allows_stale) {
   started_at_ = since;
   timeout_ = timeout;
   deadline_ = since + timeout;
+
   addresses_ = known_addresses(endpoint_);
   if (!addresses_.empty()) return connect_next();
+
   auto& shared = io_.lookups.addresses(endpoint_);
   if (allows_stale) stale_ = shared.last();
   if (shared.is_reusable()) return connect_to(*shared.last());
+
   alarm_.set(stale_ ? deadline_ - timeout_ / 2 : deadline_);
   lookup_ = shared.request([this](const Result<std::vector<Address>>& found) {
     if (found.ok()) return connect_to(found.value());
@@ -67,12 +71,14 @@ void Session::connect_next() {
   while (!addresses_.empty()) {
     address_ = addresses_.front();
     addresses_.pop_front();
+
     std::unique_ptr<TlsSession> tls;
     if (options_.tls) {
       std::vector<std::string> names{endpoint_.host};
       names.insert(names.end(), options_.names.begin(), options_.names.end());
       tls = io_.tls->session(std::move(names), options_.sentinel);
     }
+
     auto opened =
         Connection::open(io_.loop, address_, std::move(tls),
                          [this](Connection::Events events) { on_events(std::move(events)); });
@@ -85,6 +91,7 @@ void Session::connect_next() {
       alarm_.set(now + (deadline_ - now) / shares);
       return;
     }
+
     if (!failure_) failure_ = no_reply(opened.error().message);
   }
   end(*failure_);
@@ -104,10 +111,12 @@ void Session::authenticate() {
 void Session::on_connected() {
   failure_.reset();
   if (!options_.password_changes || options_.on_demand || password_is_current_) return send_setup();
+
   const auto& shared = io_.lookups.password();
   if (shared.last()) options_.password = shared.last();
   if (options_.password && (!options_.refreshes_password || shared.is_reusable()))
     return send_setup();
+
   fetch_password();
   // Use the previous password if the fetch is slow, so that a slow command cannot cost the lease.
   if (options_.password) alarm_.set(os::EventLoop::now() + std::min(timeout_ / 4, kMaxRefreshWait));
@@ -127,9 +136,11 @@ void Session::on_password(const Result<std::string>& password) {
     if (options_.password && !rejection_) return send_setup();
     return end(refused(password.error().message));
   }
+
   if (rejection_ && options_.password == password.value()) return end(*rejection_);
   options_.password = password.value();
   password_is_current_ = true;
+
   if (connection_) return send_setup();
   addresses_.push_front(address_);
   connect_next();
@@ -139,10 +150,12 @@ void Session::on_setup_failed(SetupStep setup, Failure failure) {
   const bool rejected = setup == SetupStep::auth && failure.kind == Failure::Kind::refused;
   if (!rejected || !options_.password_changes || password_is_current_)
     return end(std::move(failure));
+
   // Retry with a new password on a new connection, because some servers close it after a bad AUTH.
   connection_.reset();
   setup_steps_.clear();
   rejection_ = std::move(failure);
+
   const std::optional<std::string>& latest = io_.lookups.password().last();
   if (latest && latest != options_.password) return on_password(*latest);
   fetch_password();
@@ -152,6 +165,7 @@ void Session::send_setup() {
   state_ = State::setup;
   lookup_.reset();
   alarm_.set(deadline_);
+
   const auto send = [this](SetupStep step, const Command& setup) {
     connection_->command(setup);
     setup_steps_.push_back(step);
@@ -164,6 +178,7 @@ void Session::send_setup() {
     auth.push_back(options_.password.value_or(""));
     send(SetupStep::auth, auth);
   }
+
   if (options_.db != 0) send(SetupStep::select, {"SELECT", std::to_string(options_.db)});
   if (options_.master) send(SetupStep::role, {"ROLE"});
   if (options_.cluster) {
@@ -172,6 +187,7 @@ void Session::send_setup() {
     send(SetupStep::cluster, {"READWRITE"});
   }
   if (options_.checks_wait) send(SetupStep::wait, {"WAIT", "0", "0"});
+
   // Become ready only after the replies: after a failed SELECT, requests would use database 0.
   if (!setup_steps_.empty()) return connection_->flush();
   become_ready();
@@ -208,8 +224,10 @@ std::optional<Failure> Session::check_setup_reply(SetupStep setup, const Reply& 
 
 void Session::on_events(Connection::Events events) {
   if (events.connected) return on_connected();
+
   for (Reply& reply : events.replies) reply.password_withheld = options_.password_withheld;
   has_replied_ = has_replied_ || !events.replies.empty();
+
   Events session_events;
   if (state_ == State::setup) {
     for (const Reply& reply : events.replies) {
@@ -227,6 +245,7 @@ void Session::on_events(Connection::Events events) {
     session_events.replies = std::move(events.replies);
     session_events.messages = std::move(events.messages);
   }
+
   if (events.error) {
     if (!connection_->was_established()) return fail_address(*events.error);
     session_events.end = events.error;
@@ -235,6 +254,7 @@ void Session::on_events(Connection::Events events) {
       session_events.end->reason +=
           " before any reply (for a TLS port, change redis to rediss in the URL)";
   }
+
   if (state_ == State::ready || session_events.end) report(session_events);
 }
 
@@ -259,6 +279,7 @@ void Session::limit_to(TimePoint deadline) {
 std::string Session::timeout_text(Duration waited) const {
   if (state_ == State::resolving) return dns_timeout_text(endpoint_.host);
   if (state_ == State::fetching_password) return password_timeout_text(waited);
+
   const std::string span = printable(waited);
   if (state_ == State::ready) return "no reply";
   if (state_ == State::setup) return "connected, but no reply within " + span;
@@ -274,6 +295,7 @@ std::string Session::timeout_text(Duration waited) const {
 void Session::on_alarm() {
   if (state_ == State::resolving && stale_) return connect_to(*stale_);
   if (state_ == State::fetching_password) return send_setup();
+
   Failure timeout = transient(timeout_text(timeout_));
   if (state_ == State::connecting && !addresses_.empty()) return fail_address(std::move(timeout));
   end(std::move(timeout));

@@ -89,6 +89,7 @@ int verify_chain(X509_STORE* store, X509_STORE_CTX* handshake) {
                                ::X509_STORE_CTX_get0_param(handshake)) != 1) {
     return X509_V_ERR_OUT_OF_MEM;
   }
+
   if (::X509_verify_cert(copy.get()) == 1) return X509_V_OK;
   ::X509_STORE_CTX_set_error_depth(handshake, ::X509_STORE_CTX_get_error_depth(copy.get()));
   const int error = ::X509_STORE_CTX_get_error(copy.get());
@@ -158,10 +159,12 @@ Result<TrustStore> TrustStore::open(const TlsOptions& options) {
     trust.directories_ = {absolute_path(options.ca_directory)};
     trust.requires_directory_ = true;
   }
+
   if (!options.ca_file.empty()) {
     const auto error = trust.load(absolute_path(options.ca_file));
     if (error) return Error{"--cacert: " + error->message};
   }
+
   if (options.ca_file.empty() && options.ca_directory.empty() && !options.insecure) {
     trust.use_system_cas(!options.certificate.empty());
   }
@@ -179,15 +182,18 @@ void TrustStore::use_system_cas(bool has_client_certificate) {
       list = fmt::format("{}:{}", list, kHashedDirectory);
     }
   }
+
   for (const std::string_view directory : split_words(list, ":")) {
     directories_.push_back(absolute_path(std::string(directory)));
   }
+
   const bool has_hashed = !hash_links(directories_).empty();
   system_bundles_ = {file.empty() ? ::X509_get_default_cert_file() : absolute_path(file)};
   // Also try the distributions' bundles: a default directory may hold only a few local additions.
   if (!overridden || !has_hashed) {
     system_bundles_.insert(system_bundles_.end(), std::begin(kBundles), std::end(kBundles));
   }
+
   // Load the bundle now if there is no hashed directory, if SSL_CERT_FILE is a pipe or descriptor
   // that cannot be opened later, or if it may have the client's intermediate certificates.
   const bool is_transient =
@@ -215,6 +221,7 @@ std::optional<Error> TrustStore::load(const std::string& bundle) {
 
   OpenSslPtr<X509_STORE> store(::X509_STORE_new());
   if (!store) return Error{"out of memory"};
+
   if (!bundle.empty()) {
     auto error = load_pem("the CA file", bundle, [&store](const char* name) {
       return ::X509_STORE_load_file(store.get(), name);
@@ -224,6 +231,7 @@ std::optional<Error> TrustStore::load(const std::string& bundle) {
   for (const std::string& directory : directories_) {
     ::X509_STORE_load_path(store.get(), directory.c_str());
   }
+
   store_ = std::move(store);
   stamp_ = std::move(stamp);
   bundle_ = bundle;
@@ -264,8 +272,10 @@ int TlsSession::on_server_certificate(X509_STORE_CTX* chain, void*) {
   auto* const ssl = static_cast<SSL*>(
       ::X509_STORE_CTX_get_ex_data(chain, ::SSL_get_ex_data_X509_STORE_CTX_idx()));
   TlsSession& session = from(ssl);
+
   int result = session.trust_.verify(chain);
   session.is_ca_rejected_ = result != X509_V_OK && ::X509_STORE_CTX_get_error_depth(chain) > 0;
+
   // Accept a certificate for any of the names. OpenSSL would require both a name and an address.
   const auto matches = [chain](const std::string& name) {
     return matches_name(::X509_STORE_CTX_get0_cert(chain), name);
@@ -273,6 +283,7 @@ int TlsSession::on_server_certificate(X509_STORE_CTX* chain, void*) {
   if (result == X509_V_OK && std::ranges::none_of(session.names_, matches)) {
     result = X509_V_ERR_HOSTNAME_MISMATCH;
   }
+
   // Give OpenSSL the trusted CAs, from which it completes a --cert that has no intermediates.
   ::SSL_ctrl(ssl, SSL_CTRL_SET_CHAIN_CERT_STORE, 1, session.trust_.certificates());
   ::ERR_clear_error();
@@ -317,6 +328,7 @@ std::optional<Failure> TlsSession::failure(bool has_replied) const {
         "the server certificate is not valid for {}; use --sni to verify a different name",
         printable(names_.front(), 255)));
   }
+
   if (result != X509_V_OK) {
     const bool is_date_error =
         result == X509_V_ERR_CERT_HAS_EXPIRED || result == X509_V_ERR_CERT_NOT_YET_VALID;
@@ -326,10 +338,12 @@ std::optional<Failure> TlsSession::failure(bool has_replied) const {
         is_date_error ? "renew it or correct the clock"
                       : "specify its CA with --cacert, in one file with any intermediate CAs"));
   }
+
   // A write may have failed before the alert that explains it was read.
   if (char next = 0; !has_replied && ::SSL_is_init_finished(ssl_) == 1) ::SSL_peek(ssl_, &next, 1);
   const unsigned long error = ::ERR_peek_last_error();
   const int reason = error == 0 || ERR_SYSTEM_ERROR(error) ? 0 : ERR_GET_REASON(error);
+
   if (lacks_certificate_ && !has_replied) {
     // TLS 1.2 has no specific alert for a missing certificate.
     if (is_certificate_alert(reason) || reason == SSL_R_SSLV3_ALERT_HANDSHAKE_FAILURE)
@@ -339,6 +353,7 @@ std::optional<Failure> TlsSession::failure(bool has_replied) const {
         refused("the server closed the connection before any reply; either it is unavailable, or "
                 "it requires a client certificate (see --cert)"));
   }
+
   if (is_certificate_alert(reason)) {
     return refused(fmt::format("the server rejected the client certificate ({}); see --cert",
                                openssl_error_text(error)));
@@ -360,11 +375,13 @@ Tls::~Tls() = default;
 std::optional<Error> Tls::update_context() {
   FileStamp stamp = stamp_files({options_.certificate, options_.key});
   if (stamp == stamp_) return std::nullopt;
+
   OpenSslPtr<SSL_CTX> created(::SSL_CTX_new(::TLS_client_method()));
   SSL_CTX* const context = created.get();
   if (context == nullptr) {
     return Error{"cannot initialize OpenSSL: " + openssl_error_text(::ERR_peek_last_error())};
   }
+
   // Require TLS 1.2, but keep a newer minimum from the system configuration.
   if (::SSL_CTX_get_min_proto_version(context) < TLS1_2_VERSION) {
     ::SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION);
@@ -378,11 +395,13 @@ std::optional<Error> Tls::update_context() {
   ::SSL_CTX_set_options(context, SSL_OP_NO_RENEGOTIATION | SSL_OP_IGNORE_UNEXPECTED_EOF);
   // Never prompt for a passphrase: most runs are unattended.
   ::SSL_CTX_set_default_passwd_cb(context, [](char*, int, int, void*) { return -1; });
+
   if (!options_.certificate.empty()) {
     auto error = load_pem("--cert:", options_.certificate, [context](const char* name) {
       return ::SSL_CTX_use_certificate_chain_file(context, name);
     });
     if (error) return error;
+
     error = load_pem("--key:", options_.key, [context](const char* name) {
       return ::SSL_CTX_use_PrivateKey_file(context, name, SSL_FILETYPE_PEM);
     });
@@ -390,6 +409,7 @@ std::optional<Error> Tls::update_context() {
       error->message += "; the key must match --cert and have no passphrase";
     if (error) return error;
   }
+
   context_ = std::move(created);
   stamp_ = std::move(stamp);
   return std::nullopt;
@@ -399,6 +419,7 @@ std::unique_ptr<TlsSession> Tls::session(std::vector<std::string> names, bool se
   // Reload a changed client certificate, unless it came from a pipe, which can be read only once.
   if (is_regular_file(options_.certificate) && is_regular_file(options_.key)) update_context();
   ::ERR_clear_error();
+
   // The trailing dot of a fully qualified name is not part of the name in a certificate.
   for (std::string& name : names) {
     if (name.size() > 1 && name.ends_with('.')) name.pop_back();
@@ -406,6 +427,7 @@ std::unique_ptr<TlsSession> Tls::session(std::vector<std::string> names, bool se
   // --sni replaces the names. A Sentinel keeps its own, because the option is meant for the master.
   if (!options_.server_name.empty() && !sentinel) names.clear();
   if (!options_.server_name.empty()) names.push_back(options_.server_name);
+
   SSL* const ssl = ::SSL_new(context_.get());
   if (ssl == nullptr) throw std::bad_alloc();
   // Send the first host name as SNI; RFC 6066 does not allow an IP address there.
@@ -413,6 +435,7 @@ std::unique_ptr<TlsSession> Tls::session(std::vector<std::string> names, bool se
   if (name != names.end()) {
     ::SSL_ctrl(ssl, SSL_CTRL_SET_TLSEXT_HOSTNAME, TLSEXT_NAMETYPE_host_name, name->data());
   }
+
   if (options_.insecure) names.clear();
   return std::make_unique<TlsSession>(ssl, *trust_, std::move(names));
 }
@@ -421,12 +444,15 @@ Result<std::unique_ptr<Tls>> Tls::open(TlsOptions options) {
   // A static build skips OpenSSL's configuration file, which can load shared libraries.
   ::OPENSSL_init_ssl(is_static_build() ? OPENSSL_INIT_NO_LOAD_CONFIG : OPENSSL_INIT_LOAD_CONFIG,
                      nullptr);
+
   Result<TrustStore> trust = TrustStore::open(options);
   if (!trust.ok()) return trust.error();
+
   // Make the paths absolute, because the files may be reloaded after a change of directory.
   for (std::string* path : {&options.certificate, &options.key}) {
     if (!path->empty()) *path = absolute_path(*path);
   }
+
   std::unique_ptr<Tls> tls(new Tls(std::move(options), std::move(trust).value()));
   if (const auto error = tls->update_context()) return *error;
   return tls;

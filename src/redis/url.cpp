@@ -65,6 +65,7 @@ std::optional<std::string> percent_decoded(std::string_view text) {
       text.remove_prefix(1);
       continue;
     }
+
     const std::string_view digits = text.substr(1, 2);
     const char* const end = digits.data() + digits.size();
     unsigned char byte = 0;
@@ -93,6 +94,7 @@ ParseError parse_credentials(std::string_view text, Url& url) {
   const auto user = percent_decoded(take_field(text, ":"));
   if (!user) return kBadPercent;
   url.user = *user;
+
   // Treat an empty password as none: it usually is an unset variable, as in redis://:$PASS@host.
   if (text.empty()) return std::nullopt;
   url.password = percent_decoded(text);
@@ -119,12 +121,14 @@ ParseError parse_db(std::string_view text, Url& url) {
 ParseError parse_bracketed_host(std::string_view text, Endpoint& endpoint) {
   const std::size_t end = text.find(']');
   if (end == std::string_view::npos) return "the '[' of an IPv6 address has no ']'";
+
   endpoint.host = std::string(text.substr(1, end - 1));
   in6_addr ignored{};
   if (endpoint.host.find('\0') != std::string::npos ||
       ::inet_pton(AF_INET6, endpoint.host.c_str(), &ignored) != 1) {
     return "expected an IPv6 address between '[' and ']'";
   }
+
   const std::string_view rest = text.substr(end + 1);
   if (rest.empty()) return std::nullopt;
   if (rest.front() != ':') return "only a port may follow the ']'";
@@ -133,8 +137,10 @@ ParseError parse_bracketed_host(std::string_view text, Endpoint& endpoint) {
 
 ParseError parse_host(std::string_view text, Endpoint& endpoint) {
   if (!text.empty() && text.front() == '[') return parse_bracketed_host(text, endpoint);
+
   const std::size_t colon = text.find(':');
   if (colon != text.rfind(':')) return "an IPv6 address must be enclosed in brackets, as in [::1]";
+
   const auto host = percent_decoded(text.substr(0, colon));
   if (!host) return kBadPercent;
   if (host->empty()) return "the host is missing";
@@ -142,6 +148,7 @@ ParseError parse_host(std::string_view text, Endpoint& endpoint) {
     return "the host contains an invalid character";
   }
   endpoint.host = *host;
+
   if (colon == std::string_view::npos) return std::nullopt;
   return parse_url_port(text.substr(colon + 1), endpoint);
 }
@@ -166,6 +173,7 @@ ParseError parse_path(std::string_view path, Url& url) {
     case Url::Kind::sentinel:
       break;
   }
+
   const auto master = percent_decoded(take_field(path, "/"));
   if (!master) return kBadPercent;
   if (master->empty()) return "the name of the master is missing";
@@ -209,11 +217,13 @@ ParseError apply_tls_parameter(std::string_view name, std::string_view value, Ur
   if (!enabled && !in_comma_list(value, "false,0,no,off,none,cert_none")) {
     return name == "ssl_cert_reqs" ? "must be required or none" : "must be true or false";
   }
+
   if (name == "ssl" || name == "tls") {
     if (url.tls && !enabled) return kParameterConflict;
     url.tls = enabled;
     return std::nullopt;
   }
+
   if (name == "ssl_check_hostname" && !enabled) {
     return "must not be false; remove it, and use --sni HOST if the certificate has another name";
   }
@@ -230,6 +240,7 @@ ParseError apply_query_parameter(std::string_view name, const std::string& value
   if (in_comma_list(name, kTuningParameters)) return std::nullopt;
   if (in_comma_list(name, kTlsParameters))
     return apply_tls_parameter(name, ascii_lower(value), url);
+
   // If you add an alias of `password` here, add it to find_url_passwords(), or it is not hidden.
   if (in_comma_list(name, "user,username,password")) {
     if (value.empty()) return std::nullopt;
@@ -239,6 +250,7 @@ ParseError apply_query_parameter(std::string_view name, const std::string& value
     credential = value;
     return std::nullopt;
   }
+
   for (const auto& [names, replacement] : kParameterReplacements) {
     if (in_comma_list(name, names))
       return std::string("is not supported; use ").append(replacement);
@@ -249,13 +261,16 @@ ParseError apply_query_parameter(std::string_view name, const std::string& value
 /// Applies the query of a URL to `url`. `has_db` is set if the path has specified a database.
 ParseError parse_query(std::string_view query, bool has_db, Url& url) {
   if (has_control_characters(query)) return "the query contains a control character";
+
   for (int position = 1; !query.empty(); ++position) {
     std::string_view field = take_field(query, "&");
     if (field.empty()) continue;
     if (field.find('=') == std::string_view::npos) return "a query parameter must be NAME=VALUE";
+
     const std::string name = ascii_lower(take_field(field, "="));
     const auto value = percent_decoded(field);
     if (!value) return kBadPercent;
+
     if (in_comma_list(name, "db,database,virtual_host")) {
       const std::uint32_t previous = url.db;
       if (ParseError error = parse_db(*value, url)) return error;
@@ -266,6 +281,7 @@ ParseError parse_query(std::string_view query, bool has_db, Url& url) {
       return fmt::format("parameter {} of the query {}", position, *error);
     }
   }
+
   if (url.verify && !url.tls) return "a TLS parameter requires rediss://";
   return std::nullopt;
 }
@@ -278,10 +294,12 @@ ParseError parse_tcp(std::string_view rest, Url& url) {
     return "a '/', '?' or '#' in the user or password must be encoded as %2F, %3F or %23, and an "
            "'@' after the host as %40";
   }
+
   const std::size_t at = authority.rfind('@');
   if (at != std::string_view::npos) {
     if (ParseError error = parse_credentials(authority.substr(0, at), url)) return error;
   }
+
   const std::string_view hosts = authority.substr(at + 1);  // npos + 1 is 0
   if (url.kind == Url::Kind::server && hosts.find(',') != std::string_view::npos) {
     return "this scheme takes one host: repeat -r for each server, or use redis+sentinel:// or "
@@ -289,6 +307,7 @@ ParseError parse_tcp(std::string_view rest, Url& url) {
            "deployment";
   }
   if (ParseError error = parse_hosts(hosts, url)) return error;
+
   if (tail.find('#') != std::string_view::npos) return "'#' is not allowed after the host";
   const std::string_view path = take_field(tail, "?");
   if (ParseError error = parse_path(path, url)) return error;
@@ -307,6 +326,7 @@ ParseError parse_unix(std::string_view rest, Url& url) {
     const std::string_view credentials = authority.substr(0, authority.size() - 1);
     if (ParseError error = parse_credentials(credentials, url)) return error;
   }
+
   std::string_view tail = rest.substr(authority.size());
   const auto path = percent_decoded(take_field(tail, "?"));
   if (!path) return kBadPercent;
@@ -316,6 +336,7 @@ ParseError parse_unix(std::string_view rest, Url& url) {
   }
   if (path->find('\0') != std::string::npos) return "the path of the socket contains a zero byte";
   url.endpoints.push_back({.socket_path = *path});
+
   if (ParseError error = parse_query(tail, /*has_db=*/false, url)) return error;
   if (url.tls) return "TLS is not supported on a Unix socket";
   return std::nullopt;
@@ -331,6 +352,7 @@ std::optional<std::string_view> password_after_delimiter(std::string_view text) 
     if (at == std::string_view::npos || colon > at) return std::nullopt;
     return authority.substr(colon + 1, at - colon - 1);
   }
+
   constexpr std::string_view kParameter = "password=";
   const char delimiter = text.front();
   if (delimiter != '?' && delimiter != '&' && delimiter != ',') return std::nullopt;
@@ -357,10 +379,12 @@ std::string Url::display() const {
 std::string Url::address() const {
   if (!endpoints.front().socket_path.empty())
     return "unix://" + printable(endpoints.front().socket_path);
+
   std::vector<std::string> nodes;
   nodes.reserve(endpoints.size());
   for (const Endpoint& endpoint : endpoints) nodes.push_back(endpoint.display());
   std::ranges::sort(nodes);
+
   std::string text = tls ? "rediss" : "redis";
   if (kind != Kind::server) text += kind == Kind::sentinel ? "+sentinel" : "+cluster";
   for (std::size_t i = 0; i < nodes.size(); ++i) text += (i == 0 ? "://" : ",") + nodes[i];
@@ -393,6 +417,7 @@ Result<Url> parse_url(std::string_view text) {
         several ? "more than one URL; repeat -r for each server" : "a space must be encoded as %20",
         kSchemes.front().example);
   }
+
   if (const Scheme* const scheme = find_scheme(text)) {
     Url url{.kind = scheme->kind, .tls = scheme->tls};
     const std::string_view rest = text.substr(text.find("://") + 3);
@@ -400,6 +425,7 @@ Result<Url> parse_url(std::string_view text) {
     if (error) return bad_url(*error, scheme->example);
     return url;
   }
+
   return bad_url(
       "it must begin with redis://, rediss:// (TLS), unix://, redis+sentinel:// or "
       "redis+cluster://",
