@@ -77,6 +77,7 @@ Result<FieldValues> parse_weekdays(std::string_view text) {
       return Error{fmt::format("the range {} is reversed; to wrap around, use '{}..Sun,Mon..{}'",
                                quote(item), from, *to)};
     }
+
     for (std::size_t day = *first; day <= *last; ++day) values.set((day + 1) % 7);
   }
   return values;
@@ -89,13 +90,16 @@ Result<FieldValues> parse_numbers(std::string_view text, const FieldSyntax& synt
   const auto [from, to] = split_once(range, "..");
   if (from == "*" && step_text)
     return Error{fmt::format("a step cannot follow '*'; use '{}/STEP'", syntax.min)};
+
   const std::optional<unsigned> step = parse_integer<unsigned>(step_text.value_or("1"));
   if (!step || *step == 0) return Error{"invalid step; use a positive number"};
+
   std::optional<unsigned> first = parse_integer<unsigned>(from);
   std::optional<unsigned> last = parse_integer<unsigned>(to.value_or(from));
   const Error invalid{fmt::format("use numbers from {} to {}", syntax.min, syntax.max)};
   if (!first || !last || *first < syntax.min || *first > syntax.max) return invalid;
   if (*first > *last) return Error{"the range is reversed; put the smaller number first"};
+
   if (step_text && !to) {
     const unsigned room = from_end ? *first - syntax.min : syntax.max - *first;
     if (*step > room) return Error{"the step exceeds the range of the field; remove it"};
@@ -105,6 +109,7 @@ Result<FieldValues> parse_numbers(std::string_view text, const FieldSyntax& synt
       last = syntax.max;
     }
   }
+
   // As in systemd, only the values that the step selects have to be within the field.
   FieldValues values;
   for (std::uint64_t value = *first; value <= *last; value += *step) {
@@ -119,10 +124,12 @@ std::optional<Error> parse_component(std::string_view text, FieldIndex index, Fi
   Field& field = fields[index];
   if (text == "*") field.counts_from_end = false;
   const FieldSyntax& syntax = field.counts_from_end ? kDaysFromEnd : kFieldSyntax[index];
+
   // Set `is_wildcard` only so that canonical_text() uses the usual cron spelling; no time changes.
   field.is_wildcard = text == "*" || text.starts_with("0/") || text.starts_with("00/");
   field.values = text == "*" ? syntax.all_values() : FieldValues();
   if (text == "*") return std::nullopt;
+
   for (const std::string_view item : split_at(text, ",")) {
     const Result<FieldValues> values = parse_numbers(item, syntax, field.counts_from_end);
     if (!values)
@@ -144,6 +151,7 @@ std::optional<Error> parse_date(std::string_view text, Fields& fields) {
         fmt::format("the year {} is not supported; use '*', or --once-for ID for a single date",
                     quote(parts[0]))};
   }
+
   if (auto error = parse_component(parts[parts.size() - 2], kMonthField, fields)) return error;
   fields[kDayField].counts_from_end = from_end;
   return parse_component(parts.back(), kDayField, fields);
@@ -154,6 +162,7 @@ std::optional<Error> parse_time_of_day(std::string_view text, Fields& fields) {
   const std::vector<std::string_view> parts = split_at(text, ":");
   if (parts.size() < 2 || parts.size() > 3)
     return Error{fmt::format("{} is not a time; {}", quote(text), kUseCalendar)};
+
   if (parts.size() == 3) {
     const auto [seconds, fraction] = split_once(parts[2], ".");
     if (parse_integer<unsigned>(seconds) != 0U ||
@@ -163,6 +172,7 @@ std::optional<Error> parse_time_of_day(std::string_view text, Fields& fields) {
           quote(parts[2]))};
     }
   }
+
   if (auto error = parse_component(parts[0], kHourField, fields)) return error;
   return parse_component(parts[1], kMinuteField, fields);
 }
@@ -173,17 +183,21 @@ Result<Expression> parse_words(std::span<const std::string_view> words) {
     if (!is_present) return otherwise;
     return std::exchange(words, words.subspan(1)).front();
   };
+
   const Result<FieldValues> weekdays = parse_weekdays(take(is_letter(words[0][0]), "Mon..Sun"));
   if (!weekdays) return weekdays.error();
+
   // Mark the weekday as a wildcard, so that both it and the date must match, as in systemd.
   Fields fields;
   fields[kWeekdayField] = {.values = weekdays.value(), .is_wildcard = true};
+
   const std::string_view date =
       take(!words.empty() && words[0].find(':') == std::string_view::npos, "*-*");
   if (const auto error = parse_date(date, fields)) return *error;
   if (const auto error = parse_time_of_day(take(!words.empty(), "00:00"), fields)) return *error;
   if (!words.empty())
     return Error{fmt::format("unexpected {} after the time; {}", quote(words[0]), kUseCalendar)};
+
   std::optional<Expression> expression = Expression::from_fields(fields);
   if (!expression) {
     return Error{
@@ -198,11 +212,13 @@ Result<Expression> parse_words(std::span<const std::string_view> words) {
 Result<ParsedSchedule> parse_calendar(std::string_view text) {
   std::vector<std::string_view> words = split_words(text, " \t\r\n");
   if (words.empty()) return Error{fmt::format("the schedule is empty; {}", kUseCalendar)};
+
   std::string zone;
   if (words.size() > 1 && is_letter(words.back().front()) && !find_weekday(words.back())) {
     zone = ascii_upper(words.back()) == "UTC" ? "UTC" : words.back();
     words.pop_back();
   }
+
   for (const auto& [keywords, meaning] : kKeywords) {
     if (!in_comma_list(ascii_lower(words[0]), keywords)) continue;
     if (words.size() > 1) {
@@ -212,6 +228,7 @@ Result<ParsedSchedule> parse_calendar(std::string_view text) {
     words[0] = meaning;
     break;
   }
+
   const Result<Expression> expression = parse_words(words);
   if (!expression) return expression.error();
   return ParsedSchedule{expression.value(), std::move(zone)};

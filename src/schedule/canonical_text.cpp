@@ -106,12 +106,15 @@ std::string cron_text(const Expression& expression) {
   const FieldWriter hour(fields, kHourField);
   const FieldWriter day(fields, kDayField);
   const FieldWriter weekday(fields, kWeekdayField);
+
   const bool both = expression.requires_both_day_fields();
   // Avoids `N/STEP` if both day fields must match, because under Kubernetes rules either suffices.
   const bool needs_asterisk = both && !day.is_full() && !weekday.is_full();
+
   TextPair time(minute.list(), hour.list());
   if (!expression.has_fixed_time()) time = with_wildcard(minute, hour, needs_asterisk);
   if (expression.matches_every_hour()) time = {minute.usual(), "*"};
+
   const TextPair days = write_days(day, weekday, both);
   return fmt::format("{} {} {} {} {}", time.first, time.second, days.first,
                      FieldWriter(fields, kMonthField).usual(), days.second);
@@ -129,11 +132,13 @@ bool has_cron_text(const Expression& expression) {
 /// Spells `fields` as a calendar expression, in which both day fields must match.
 std::string calendar_text(const Fields& fields) {
   constexpr std::array kWeekdays = {"Sun", "Mon", "Tue", "Wed", "Thu", "Fri", "Sat"};
+
   std::string weekdays;
   for (std::size_t day = 1; day <= kWeekdays.size(); ++day) {
     if (!fields[kWeekdayField].values[day % 7]) continue;
     weekdays += fmt::format("{}{}", weekdays.empty() ? "" : ",", kWeekdays.at(day % 7));
   }
+
   const auto values = [&fields](FieldIndex index) { return FieldWriter(fields, index).calendar(); };
   const auto two_digits = [](const std::string& text) {
     return text.size() == 1 && text != "*" ? "0" + text : text;

@@ -91,6 +91,7 @@ Error value_error(std::string_view text, const FieldSyntax& syntax) {
   std::string remedy = fmt::format("use {}-{}", syntax.min, syntax.max_with_alias());
   if (const Words names = split_words(syntax.names); !names.empty())
     remedy += fmt::format(" or {}-{}", names.front(), names.back());
+
   if (text.empty()) return Error{"a value is missing; " + remedy};
   if (consists_of(text, "0123456789")) return Error{quote(text) + " is out of range; " + remedy};
   if (contains_any(text, "~"))
@@ -106,6 +107,7 @@ Result<unsigned> parse_value(std::string_view text, const FieldSyntax& syntax) {
   const auto number = parse_number(text);
   if (number && *number >= syntax.min && *number <= syntax.max_with_alias())
     return static_cast<unsigned>(*number);
+
   const std::string name = ascii_lower(text);
   std::string_view names = syntax.names;
   for (unsigned value = syntax.min; !names.empty(); ++value) {
@@ -118,12 +120,15 @@ Result<unsigned> parse_value(std::string_view text, const FieldSyntax& syntax) {
 Result<CronElement> parse_range(std::string_view text, const FieldSyntax& syntax) {
   if (text == "*" || text == "?")
     return CronElement{.first = syntax.min, .last = syntax.max, .is_star = true};
+
   const std::size_t dash = text.find('-');
   const Result<unsigned> first = parse_value(text.substr(0, dash), syntax);
   if (!first) return first.error();
   if (dash == std::string_view::npos) return CronElement{first.value(), first.value()};
+
   const Result<unsigned> last = parse_value(text.substr(dash + 1), syntax);
   if (!last) return last.error();
+
   if (first.value() <= last.value()) return CronElement{first.value(), last.value()};
   if (syntax.cyclic && last.value() == syntax.min)
     return CronElement{first.value(), syntax.max_with_alias()};
@@ -137,6 +142,7 @@ Result<CronElement> parse_element(std::string_view text, const FieldSyntax& synt
   const std::string_view range_text = take_field(text, "/");
   Result<CronElement> range = parse_range(range_text, syntax);
   if (!range || !has_step) return range;
+
   CronElement element = range.value();
   element.is_open_range = !element.is_star && !contains_any(range_text, "-");
   element.step = parse_number(text).value_or(0);
@@ -154,12 +160,14 @@ Result<Elements> parse_field(std::string_view text, const FieldSyntax& syntax) {
   const auto in_field = [&](const Error& error) {
     return Error{fmt::format("{} field {}: {}", syntax.label, quote(text), error.message)};
   };
+
   Elements elements;
   for (const std::string_view item : split_words(text, ",")) {
     const Result<CronElement> element = parse_element(item, syntax);
     if (!element) return in_field(element.error());
     elements.push_back(element.value());
   }
+
   if (elements.empty()) return in_field(value_error("", syntax));
   return elements;
 }
@@ -185,6 +193,7 @@ Result<Words> expand_nickname(const Words& words) {
   const std::string name = ascii_lower(words[0].substr(1));
   if (name == "reboot")
     return Error{"@reboot has no scheduled time that hosts share; use --once-for ID instead"};
+
   const auto* const known = std::ranges::find(kNicknames, name, &Nickname::first);
   if (known == kNicknames.end())
     return Error{fmt::format(
@@ -192,6 +201,7 @@ Result<Words> expand_nickname(const Words& words) {
         quote(words[0]))};
   if (words.size() > 1)
     return Error{fmt::format("unexpected {} after @{}; remove it", quote(words[1]), name)};
+
   return split_words(known->second);
 }
 
@@ -201,6 +211,7 @@ Result<Words> split_fields(std::string_view text) {
   if (words[0].starts_with('@')) return expand_nickname(words);
   if (words[0].starts_with("CRON_TZ=") || words[0].starts_with("TZ="))
     return Error{"the schedule cannot contain a time zone; set CRON_TZ in the environment"};
+
   if (words.size() == kFieldCount) return words;
   if (words.size() > kFieldCount)
     return Error{
@@ -216,6 +227,7 @@ Result<Expression> parse_cron(std::string_view text) {
   const std::string normalized = normalize_blanks(text);
   const Result<Words> words = split_fields(normalized);
   if (!words) return words.error();
+
   std::array<Elements, kFieldCount> source;
   bool is_kubernetes = false;
   for (std::size_t i = 0; i < kFieldCount; ++i) {
@@ -224,12 +236,14 @@ Result<Expression> parse_cron(std::string_view text) {
     source[i] = std::move(field).value();
     if (has_kubernetes_syntax(words.value()[i], source[i])) is_kubernetes = true;
   }
+
   Fields fields;
   for (std::size_t i = 0; i < kFieldCount; ++i) {
     for (const CronElement& element : source[i])
       fields[i].values |= element.values(kFieldSyntax[i]);
     fields[i].is_wildcard = is_wildcard(source[i], i, is_kubernetes);
   }
+
   const std::optional<Expression> cron = Expression::from_fields(fields);
   if (!cron)
     return Error{

@@ -17,6 +17,7 @@ std::optional<EitherDayTime> find_either_day_time(const Expression& expression,
   // Schedulers cannot disagree about a calendar expression, because only systemd reads it.
   if (expression.dst_rule != DstRule::cron || !expression.requires_both_day_fields())
     return std::nullopt;
+
   Fields fields = expression.fields();
   for (const FieldIndex i : {kDayField, kWeekdayField}) {
     // If one day field is a plain `*`, all schedulers agree, because they use only the other.
@@ -25,6 +26,7 @@ std::optional<EitherDayTime> find_either_day_time(const Expression& expression,
     fields[i].is_wildcard = false;
   }
   const Expression either = Expression::from_fields(fields).value();
+
   const Occurrence theirs = current_occurrence(either, utc_offset, now);
   const bool is_additional = theirs.due > current_occurrence(expression, utc_offset, now).due;
   if (!is_additional || now - theirs.due > kMaxStartDelay) return std::nullopt;

@@ -23,6 +23,7 @@ bool any_month_and_weekday(Predicate predicate) {
 std::optional<Expression> Expression::from_fields(const Fields& fields) {
   Expression expression;
   expression.fields_ = fields;
+
   const bool has_date = any_month_and_weekday([&](chrono::year_month month, unsigned weekday) {
     return expression.matching_days(month, weekday).any();
   });
@@ -43,6 +44,7 @@ bool Expression::has_same_times(const Expression& other) const {
   for (const FieldIndex i : {kMinuteField, kHourField}) {
     if (fields_[i].values != other.fields_[i].values) return false;
   }
+
   return !any_month_and_weekday([&](chrono::year_month month, unsigned weekday) {
     return matching_days(month, weekday) != other.matching_days(month, weekday);
   });
@@ -50,13 +52,16 @@ bool Expression::has_same_times(const Expression& other) const {
 
 FieldValues Expression::matching_days(chrono::year_month month, unsigned weekday) const {
   if (!fields_[kMonthField].values[static_cast<unsigned>(month.month())]) return {};
+
   const auto length = static_cast<unsigned>((month / chrono::last).day());
   const FieldValues all((std::uint64_t{2} << length) - 2);  // bits 1 to `length`
+
   const Field& days = fields_[kDayField];
   FieldValues by_day = days.values & all;
   if (days.counts_from_end) {
     for (unsigned day = 1; day <= length; ++day) by_day[day] = days.values[length + 1 - day];
   }
+
   const FieldValues by_weekday = fields_[kWeekdayField].values[weekday] ? all : FieldValues();
   return requires_both_day_fields() ? by_day & by_weekday : by_day | by_weekday;
 }
@@ -66,6 +71,7 @@ CivilTime Expression::search(CivilTime time, bool forward) const {
   const auto skip = [&](CivilTime begin, CivilTime end) {
     time = forward ? end : begin - chrono::minutes(1);
   };
+
   for (;;) {
     const auto day = chrono::floor<chrono::days>(time);
     const auto hour = chrono::floor<chrono::hours>(time);
@@ -73,6 +79,7 @@ CivilTime Expression::search(CivilTime time, bool forward) const {
     const chrono::hh_mm_ss clock(time - day);
     const FieldValues days =
         matching_days(date.year() / date.month(), chrono::weekday(day).c_encoding());
+
     if (!fields_[kMonthField].values[static_cast<unsigned>(date.month())]) {
       const chrono::year_month_day first = date.year() / date.month() / 1;
       skip(chrono::local_days(first), chrono::local_days(first + chrono::months(1)));

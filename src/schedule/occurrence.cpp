@@ -63,6 +63,7 @@ Match estimate_latest(const Expression& expression, const Transition& transition
     if (local >= resume_time(expression, transition))
       return {to_utc(local, after), local, local < to_civil(at, before)};
   }
+
   const CivilTime local = expression.latest(to_civil(std::min(time, at - Seconds(1)), before));
   return {to_utc(local, before), local};
 }
@@ -74,6 +75,7 @@ WallTime estimate_next(const Expression& expression, const Transition& transitio
     if (is_due_at_transition(expression, transition, local)) return at;
     if (local < to_civil(at, before)) return to_utc(local, before);
   }
+
   const CivilTime from =
       std::max(to_civil(time, after), resume_time(expression, transition) - Seconds(1));
   return to_utc(expression.next(from), after);
@@ -85,6 +87,7 @@ Match find_latest(const Expression& expression, const UtcOffset& utc_offset, Tra
   for (;;) {
     const Match match = estimate_latest(expression, nearby, time);
     if (time - match.due <= kExactDistance || match.due < limit) return match;
+
     time = match.due + kMaxShift;
     nearby = transition_near(utc_offset, time);
   }
@@ -96,6 +99,7 @@ WallTime find_next(const Expression& expression, const UtcOffset& utc_offset, Tr
   for (;;) {
     const WallTime due = estimate_next(expression, nearby, time);
     if (due - time <= kExactDistance || due > limit) return due;
+
     time = due - kMaxShift - Seconds(1);
     nearby = transition_near(utc_offset, time);
   }

@@ -70,9 +70,11 @@ bool skip_rule(std::string_view& text) {
 bool is_posix_tz(std::string_view text) {
   if (!skip_abbreviation(text) || !skip_time(text, kMaxOffsetHours)) return false;
   if (text.empty()) return true;
+
   if (!skip_abbreviation(text)) return false;
   if (!text.empty() && !text.starts_with(',') && !skip_time(text, kMaxOffsetHours)) return false;
   if (text.empty()) return true;
+
   const bool has_start = skip_rule(text);
   return has_start && skip_rule(text) && text.empty();
 }

@@ -31,6 +31,7 @@ Result<ParsedSchedule> parse_schedule(std::string_view text) {
 
 Comparison compare_schedules(std::string_view a, std::string_view b) {
   if (a == b) return Comparison::same_times;
+
   const Result<ParsedSchedule> first = parse_schedule(a);
   const Result<ParsedSchedule> second = parse_schedule(b);
   if (!first || !second) return Comparison::unknown;

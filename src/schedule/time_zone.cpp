@@ -22,6 +22,7 @@ constexpr const char* kSystemZoneFile = "/etc/localtime";
 Result<std::string> system_zone() {
   const Result<std::string> file = read_zone_file(kSystemZoneFile);
   if (file) return std::string(kSystemZoneFile);
+
   // Without tzdata, a system that uses UTC has either no file or a dangling link to UTC.
   const std::string target = read_symlink(kSystemZoneFile);
   if (target.empty() ? ::access(kSystemZoneFile, F_OK) != 0 : target.ends_with("/UTC"))
@@ -34,6 +35,7 @@ Result<std::string> named_zone(std::string_view variable, std::string_view name)
   if (name.starts_with(':')) name.remove_prefix(1);
   if (name.empty() || is_utc_name(name)) return std::string(kUtcRule);
   if (name == kSystemZoneFile) return system_zone();
+
   std::string path = zone_path(name);
   const Result<std::string> file = read_zone_file(path);
   if (file) return path;

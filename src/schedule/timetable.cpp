@@ -28,8 +28,10 @@ Result<Timetable> Timetable::parse(const std::string& text, const std::string& z
     return Error{fmt::format("this version cannot read the schedule '{}'; upgrade redlock-run",
                              printable(text))};
   }
+
   Result<UtcOffset> offset = shared_zone(zone);
   if (!offset) return offset.error();
+
   Expression& expression = parsed.value().expression;
   expression.dst_rule = dst_rule;
   expression.omits_skipped_times = !expression.has_fixed_time();

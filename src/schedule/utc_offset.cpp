@@ -35,11 +35,14 @@ UtcOffset libc_zone(std::string_view tz) {
     std::array<char*, 2> temporary = {variable.data(), nullptr};
     char** const original = std::exchange(environ, temporary.data());
     ::tzset();
+
     const std::time_t time = to_unix(at);
     std::tm local{};
     const bool converted = ::localtime_r(&time, &local) != nullptr;
+
     environ = original;
     ::tzset();
+
     RR_ASSERT(converted);
     return Seconds(local.tm_gmtoff);
   };

@@ -32,6 +32,7 @@ std::string name_in_path(std::string_view path) {
   const std::string installed = zone_path("");
   const std::size_t at = path.rfind(kDirectory);
   if (!path.starts_with(installed) && at == std::string_view::npos) return "";
+
   path.remove_prefix(path.starts_with(installed) ? installed.size() : at + kDirectory.size());
   if (path.starts_with(kDuplicates)) path.remove_prefix(kDuplicates.size());
   return std::string(path);
@@ -66,6 +67,7 @@ std::string footer_rule(std::string_view content) {
 Result<UtcOffset> load_shared_zone(const std::string& name) {
   if (is_utc_name(name)) return utc_zone();
   if (name.empty()) return Error{"the job's time zone has no name; set CRON_TZ on its hosts"};
+
   const bool is_name = is_shared_name(name) || is_posix_tz(name);
   const Result<UtcOffset> zone = is_name ? time_zone(name.c_str(), nullptr) : Error{};
   if (!zone)
@@ -79,8 +81,10 @@ Result<UtcOffset> load_shared_zone(const std::string& name) {
 std::string name_zone_file(const std::string& path, const std::string& name_file) {
   const Result<std::string> content = read_zone_file(path);
   if (!content) return "";
+
   std::string rule = footer_rule(content.value());
   if (rule == kUtcRule) return rule;
+
   // Try the direct link target first: fully resolved, Europe/Oslo may become Europe/Berlin.
   for (const std::string& name : {name_in_path(path), name_in_path(read_symlink(path)),
                                   name_in_path(resolved_path(path)), name_in_file(name_file)}) {
@@ -94,6 +98,7 @@ std::string name_zone_file(const std::string& path, const std::string& name_file
 std::string zone_name(const char* cron_tz, const char* tz) {
   const Result<std::string> selected = select_zone(cron_tz, tz);
   if (!selected) return "";
+
   std::string name = selected.value();
   if (name.starts_with('/')) name = name_zone_file(name, kSystemZoneNameFile);
   if (name == kUtcRule) return "UTC";

@@ -57,10 +57,12 @@ std::optional<HistoryEntry> parse_run(std::string_view line, Duration clock) {
   run.id = printable(take_field(id, "."));
   take_field(id, "#");
   run.slot = parse_integer<std::uint32_t>(id).value_or(0);
+
   const std::optional<Duration> at = take_ms(line);
   if (!at) return std::nullopt;
   run.age = std::max(clock - *at, Duration());
   run.took = take_ms(line);
+
   std::string_view result = take_field(line, " ");
   run.lost_lock = result.ends_with('!');
   if (run.lost_lock) result.remove_suffix(1);
@@ -68,9 +70,11 @@ std::optional<HistoryEntry> parse_run(std::string_view line, Duration clock) {
   run.value = parse_integer<int>(result);
   if (result.starts_with(kSignalMark))
     run.forwarded_signal = parse_integer<int>(result.substr(kSignalMark.size())).value_or(0);
+
   std::optional<Holder> origin = parse_origin(line);
   if (!origin) return std::nullopt;
   run.origin = std::move(*origin);
+
   if (std::exchange(run.origin.user, {}) == kBreakMark) {
     run.broken_by = std::exchange(run.origin.note, {});
   } else if (run.state == RunState::broken || (run.state == RunState::lost && run.lost_lock)) {
@@ -83,6 +87,7 @@ std::optional<HistoryEntry> parse_run(std::string_view line, Duration clock) {
 /// Returns the history's own clock, on which its entries' times count. `entries` follow the header.
 Duration current_clock(Duration updated_at, Duration ttl, std::string_view entries) {
   if (ttl >= Duration() && ttl <= kHistoryTtl) return updated_at + kHistoryTtl - ttl;
+
   // The TTL was changed, so the elapsed time is estimated from the latest entry, as in the script.
   // Without an entry the maximum is assumed, so that an old success does not appear recent.
   const std::optional<HistoryEntry> latest = parse_run(take_field(entries, "\n"), updated_at);
@@ -159,20 +164,24 @@ std::optional<History> parse_history(const redis::Reply& reply) {
   const auto& parts = reply.elements;
   if (reply.kind != redis::Reply::Kind::array || parts.size() != 2) return std::nullopt;
   if (parts[1].integer == scripts::kPttlNoKey) return History();
+
   std::string_view text = parts[0].text;
   if (!text.ends_with('\n')) return std::nullopt;
+
   std::string_view header = take_field(text, "\n");
   const std::optional<Duration> updated_at = take_ms(header);
   const auto fence = parse_integer<std::uint64_t>(take_field(header, " "));
   const std::optional<Duration> success = take_ms(header);
   const auto count = parse_integer<std::uint64_t>(take_field(header, " "));
   if (!updated_at || !fence || !success || !count) return std::nullopt;
+
   const Duration clock = current_clock(*updated_at, Duration::milliseconds(parts[1].integer), text);
   History history{
       .fence = *fence,
       .age = clock,
       .is_full = *count > kMaxHistoryEntries * 3 / 4 || text.size() > kMaxEntriesBytes * 3 / 4};
   if (*success > Duration()) history.success_age = std::max(clock - *success, Duration());
+
   while (!text.empty()) {
     const std::string_view line = take_field(text, "\n");
     std::optional<HistoryEntry> run = parse_run(line, clock);

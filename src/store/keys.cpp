@@ -74,6 +74,7 @@ std::optional<std::string> unchecked_name_of(std::string_view key, std::string_v
     // Keep the braces as part of the name, unless key_in_cluster() would have added them.
     if (key_in_cluster(LockKey(text)).get() != key) text = key;
   }
+
   if (!text.starts_with(prefix) || text == prefix) return std::nullopt;
   return text.substr(prefix.size());
 }
@@ -128,6 +129,7 @@ Result<LockKey> make_lock_key(std::string_view prefix, const LockName& name) {
                     "{{...}} must not end in {}",
                     printable(key.get()), suffix)};
   }
+
   if (const std::optional<LockKey> other = lock_of_extended_stem(auxiliary_key(key, ""), prefix)) {
     return Error{
         fmt::format("the auxiliary keys of '{}' could collide with those of the lock '{}'; "
@@ -169,9 +171,11 @@ std::optional<std::pair<LockKey, std::uint32_t>> split_slot(const LockKey& key) 
   const std::string_view text = key.get();
   const std::size_t mark = text.rfind('#');
   if (mark == std::string_view::npos || mark == 0) return std::nullopt;
+
   const std::string_view digits = text.substr(mark + 1);
   const auto slot = parse_integer<std::uint32_t>(digits);
   if (!slot || digits.starts_with('0') || *slot > kMaxSlots) return std::nullopt;
+
   // Removes the braces of {KEY}#N only if KEY fits a cluster, because only a cluster adds them.
   const std::string_view stem = text.substr(0, mark);
   const LockKey inner{std::string(without_braces(stem))};
@@ -217,6 +221,7 @@ std::uint64_t stable_hash(std::string_view text) {
   constexpr std::uint64_t kOffsetBasis = 0xcbf29ce484222325;
   constexpr std::uint64_t kPrime = 0x100000001b3;
   constexpr std::uint64_t kGoldenRatio = 0x9e3779b97f4a7c15;
+
   std::uint64_t hash = kOffsetBasis;
   for (const char c : text) hash = (hash ^ static_cast<unsigned char>(c)) * kPrime;
   hash = (hash ^ (hash >> 32U)) * kGoldenRatio;

@@ -109,6 +109,7 @@ struct ScriptValues {
   std::string occurrence() const { return encode_occurrence(lease.occurrence); }
   std::string start() const {
     if (!request.start) return "";
+
     core::Start stored = *request.start;
     if (stored.token.empty()) {
       StartDetails details = lease.details;
@@ -272,6 +273,7 @@ Outcome held_by(ReplyCode reply_code, const Reply& pttl, const Reply& holder) {
   Outcome outcome = make_outcome(reply_code);
   outcome.holder.remaining = remaining_from(pttl.integer);
   outcome.holder.token = holder.text.substr(0, kMaxHolderBytes);
+
   if (parse_pause(outcome.holder.token)) {
     outcome.holder.is_pause = true;
     outcome.holder.notifies_next = true;
@@ -279,6 +281,7 @@ Outcome held_by(ReplyCode reply_code, const Reply& pttl, const Reply& holder) {
     outcome.holder.id = "pause";
     return outcome;
   }
+
   // Give the holder an ID that is the same on all servers: for a run its run ID, because the
   // attempt in its token may differ; for another client the key's whole value.
   const std::optional<Holder> parsed = parse_holder(outcome.holder.token);
@@ -307,8 +310,10 @@ ParsedReply parse_held(const Reply& reply) {
   const std::size_t slots = types.size();
   while (types.size() < reply.elements.size()) types.insert(types.end(), {kInteger, kText});
   if (!has_types(reply, types)) return unexpected();
+
   Outcome outcome = held_by(ReplyCode::held, reply.elements[1], reply.elements[2]);
   set_server_id(reply.elements[3].text, outcome);
+
   if (types.size() > slots) outcome.holder.slot_remaining = outcome.holder.remaining;
   for (std::size_t i = slots; i < types.size(); i += 2) {
     const Outcome slot = held_by(ReplyCode::held, reply.elements[i], reply.elements[i + 1]);
@@ -337,6 +342,7 @@ ParsedReply parse_acquire(Code code, const Reply& reply) {
     if (has_previous_run) outcome.previous_run = parse_previous_run(reply.elements[3].text);
     return {std::move(outcome)};
   }
+
   if (code == Code::held) return parse_held(reply);
   if (code == Code::stale_attempt && has_types(reply, {kInteger})) {
     return {make_outcome(ReplyCode::failed, "a newer attempt of this run holds the key")};
@@ -352,6 +358,7 @@ ParsedReply parse_acquire(Code code, const Reply& reply) {
                          "enclosing braces; choose another NAME, or use --forget if that job is "
                          "retired")};
   }
+
   if (code == Code::below_min_uptime && has_types(reply, {kInteger, kInteger})) {
     const std::int64_t uptime = reply.elements[1].integer;
     // The uptime can be negative, because the server computes it from its wall clock.
@@ -373,6 +380,7 @@ ParsedReply parse_renew(Code code, const Reply& reply) {
     outcome.raised = reply.elements[1].integer == 1;
     return {std::move(outcome)};
   }
+
   if (code == Code::held && has_types(reply, {kInteger, kInteger, kText})) {
     return {held_by(ReplyCode::foreign, reply.elements[1], reply.elements[2]),
             FollowUp::confirm_absence};
@@ -387,6 +395,7 @@ ParsedReply parse_release(Code code, const Reply& reply) {
     return {held_by(ReplyCode::foreign, reply.elements[1], reply.elements[2]),
             FollowUp::confirm_absence};
   }
+
   if (!has_types(reply, {kInteger})) return unexpected();
   if (code == Code::ok) return {make_outcome(ReplyCode::granted)};
   if (code == Code::held) return absent(ReplyCode::foreign);
@@ -396,9 +405,11 @@ ParsedReply parse_release(Code code, const Reply& reply) {
 
 ParsedReply parse_queue(const Reply& reply) {
   if (!has_types(reply, {kInteger, kText, kText, kInteger, kText})) return unexpected();
+
   const std::optional<std::uint64_t> ticket = parse_integer<std::uint64_t>(reply.elements[2].text);
   const std::int64_t ahead = reply.elements[3].integer;
   if (!ticket || ahead < 0) return unexpected();
+
   Outcome outcome = held_by(ReplyCode::held, reply.elements[0], reply.elements[1]);
   if (reply.elements[0].integer == scripts::kPttlNoKey) outcome.reply_code = ReplyCode::gone;
   outcome.queue_entry = {
@@ -448,10 +459,12 @@ bool drop_optional_key(Request& request) {
   if (request.kind == RequestKind::renew) {
     return !request.start && std::exchange(request.fence, {}) != FencingToken();
   }
+
   if (std::exchange(request.hand_over, false)) return true;
   if (request.kind == RequestKind::release && request.start) {
     return !std::exchange(request.start_only, true) || std::exchange(request.archives, false);
   }
+
   if (request.kind == RequestKind::acquire && request.history == HistoryKey::none &&
       request.reads_pause()) {
     request.pause = PauseCheck::migrating;
@@ -464,6 +477,7 @@ bool drop_optional_key(Request& request) {
     request.reads_starts = false;
     return true;
   }
+
   if (request.history == HistoryKey::none || request.history_only) return false;
   if (request.kind == RequestKind::release) {
     request.history_only = true;
@@ -477,6 +491,7 @@ ParsedReply parse_reply(RequestKind kind, const Reply& reply) {
   if (reply.kind == Reply::Kind::error) return parse_error(reply);
   const std::optional<Code> code = scripts::code_of(reply);
   if (!code) return unexpected();
+
   const bool invalid = code == Code::invalid_record || code == Code::invalid_archive;
   if (invalid && has_types(reply, {kInteger})) {
     return {make_outcome(ReplyCode::invalid_record, "invalid occurrence record")};
@@ -487,6 +502,7 @@ ParsedReply parse_reply(RequestKind kind, const Reply& reply) {
     if (kind == RequestKind::release) outcome.reply_code = ReplyCode::invalid_record;
     return {std::move(outcome)};
   }
+
   switch (kind) {
     case RequestKind::acquire:
     case RequestKind::heal:
@@ -504,16 +520,20 @@ ParsedReply parse_reply(RequestKind kind, const Reply& reply) {
 ParsedReply parse_once_reply(Reply reply) {
   // Parse an error or an invalid-record reply as usual: it lacks the four appended values.
   if (reply.elements.size() < 2) return parse_reply(RequestKind::acquire, reply);
+
   constexpr std::ptrdiff_t kAppended = 4;
   if (std::ssize(reply.elements) <= kAppended) return unexpected();
   const Reply appended{.kind = Reply::Kind::array,
                        .elements = {reply.elements.end() - kAppended, reply.elements.end()}};
   reply.elements.resize(reply.elements.size() - kAppended);
+
   std::optional<core::Starts> starts = parse_starts(appended.elements[0].text);
   if (!starts || !has_types(appended, {kText, kText, kText, kText})) return unexpected();
+
   const bool finished = has_types(reply, {kInteger}) && scripts::code_of(reply) == Code::finished;
   ParsedReply parsed = finished ? ParsedReply{make_outcome(ReplyCode::finished)}
                                 : parse_reply(RequestKind::acquire, reply);
+
   parsed.outcome.starts = std::move(starts);
   parsed.outcome.previous_run = parse_previous_run(appended.elements[1].text);
   if (const auto seconds = parse_integer<std::uint32_t>(appended.elements[2].text))
@@ -536,6 +556,7 @@ void apply_subscribe_reply(const Reply& reply, Outcome& queued) {
   const bool subscribed = reply.kind == Reply::Kind::array && !reply.elements.empty() &&
                           reply.elements.front().text == "subscribe";
   if (subscribed) return;
+
   queued.queue_entry.subscribed = false;
   queued.reason = reply.kind == Reply::Kind::error ? redis::server_error_text(reply.text)
                                                    : "the server does not support SUBSCRIBE";

@@ -33,6 +33,7 @@ redis::Command single_key_status_command(const std::string& key) {
 std::optional<LockStatus> parse_lock_status(const Reply& reply) {
   const auto& parts = reply.elements;
   if (reply.kind != Reply::Kind::array || parts.size() != 4) return std::nullopt;
+
   LockStatus status;
   const std::int64_t pttl = parts[0].integer;
   status.exists = pttl != scripts::kPttlNoKey;
@@ -42,9 +43,11 @@ std::optional<LockStatus> parse_lock_status(const Reply& reply) {
     status.exists = false;
   }
   status.holder = parts[1].text;
+
   const std::optional<std::uint64_t> counter = parse_integer<std::uint64_t>(parts[2].text);
   status.has_valid_counter = counter.has_value();
   status.fence = counter.value_or(0);
+
   status.waiting = parts[3].integer;
   if (parts[3].kind != Reply::Kind::integer) status.waiting.reset();
   // An error text proves that the queue exists, because the script does not count a missing one.

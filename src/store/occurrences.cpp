@@ -29,12 +29,14 @@ bool is_ascii_control(char c) {
 std::optional<core::Start> parse_start(std::string_view text) {
   std::string_view state = take_field(text, " ");
   if (state.empty() || text.find('@') == std::string_view::npos) return std::nullopt;
+
   core::Start start{.state = core::Start::State::failed, .token = std::string(text)};
   for (const auto& [value, name] : kStartStates) {
     if (state == name) start.state = value;
   }
   start.result = printable(take_field(state, ":"));
   start.value = parse_integer<int>(state).value_or(0);
+
   start.run = take_field(text, ".");
   const auto attempt = parse_integer<std::uint32_t>(take_field(text, "@"));
   const bool is_hex = start.run.find_first_not_of("0123456789abcdefABCDEF") == std::string::npos;
@@ -85,6 +87,7 @@ std::string format_start(const core::Start& start) {
   for (const auto& [value, name] : kStartStates) {
     if (start.state == value) text = name;
   }
+
   text += " " + start.token;
   std::ranges::replace_if(text, is_ascii_control, '?');
   return text;
@@ -92,6 +95,7 @@ std::string format_start(const core::Start& start) {
 
 std::optional<core::Starts> parse_starts(std::string_view text) {
   if (text.ends_with('\t') || !take_field(text, "\t").empty()) return std::nullopt;
+
   core::Starts starts;
   while (!text.empty()) {
     std::optional<core::Start> start = parse_start(take_field(text, "\t"));
@@ -106,6 +110,7 @@ std::optional<StoredOccurrence> parse_occurrence(std::string_view line) {
   const std::string_view encoded = line.substr(0, line.find('\t'));
   std::string id = percent_decode(encoded);
   std::optional<core::Starts> starts = parse_starts(line.substr(encoded.size()));
+
   // Rejects an ID that is not encoded exactly as a run encodes it, because no run would find it.
   if (!starts || starts->empty() || id.empty() || encode_occurrence(id) != encoded)
     return std::nullopt;
@@ -136,9 +141,11 @@ OccurrenceRecord parse_record(const redis::Reply& reply, std::string_view key,
   if (redis::is_wrong_type(reply.text)) return invalid_record(key);
   if (reply.elements.size() != 2) return {.error = redis::classify_unexpected(reply)};
   if (reply.elements[1].integer == scripts::kPttlNoKey) return {};
+
   std::string_view text = reply.elements[0].text;
   if (!text.starts_with(kRecordHeader) || !text.ends_with('\n')) return invalid_record(key);
   text.remove_prefix(kRecordHeader.size());
+
   OccurrenceRecord record;
   while (!text.empty()) {
     const std::string_view line = take_field(text, "\n");

@@ -40,6 +40,7 @@ PauseReply parse_pause_reply(const redis::Reply& reply) {
   for (std::size_t i = 1; i < reply.elements.size(); ++i) {
     const std::vector<redis::Reply>& parts = reply.elements[i].elements;
     if (parts.size() != 3) continue;
+
     // Use the host "unknown" if the script has accepted a pause that parse_pause() rejects.
     const Holder origin = parse_pause(parts[2].text).value_or(Holder{.host = "unknown"});
     const GlobPause pause{{origin, remaining_from(parts[0].integer)},

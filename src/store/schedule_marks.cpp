@@ -39,8 +39,10 @@ std::optional<PauseLog> parse_pause_log(WallTime time, std::string_view value) {
   const std::optional<WallTime> excused_until = take_time(value);
   if (!excused_until) return std::nullopt;
   take_time(value);  // skips the copy of `time` that pause_log_command() stores
+
   // A value that ends here is from version 1.1.0, which stores only when the last pause ends.
   if (value.empty()) return PauseLog{time, {{time, *excused_until}}, time - Seconds(1)};
+
   PauseLog log{.time = time, .unknown_until = std::min(take_time(value).value_or(kEpoch), time)};
   do {
     const std::optional<WallTime> begin = take_time(value);
@@ -59,6 +61,7 @@ redis::Command pause_log_command(const LockKey& key, const PauseLog& log, WallTi
                                   to_unix(log.unknown_until));
   for (const PauseLog::Period& period : log.periods)
     value += fmt::format(" {} {}", to_unix(period.begin), format_end(period.end));
+
   return redis::eval_command(scripts::kSetMark, {occurrence_key(key)},
                              {"pause_end", format_time(log.time), value});
 }
@@ -92,6 +95,7 @@ Marks parse_marks(std::string_view text) {
     const std::optional<WallTime> first = parse_time(take_field(mark, " "));
     const std::optional<WallTime> time = parse_time(take_field(mark, " "));
     if (!first || !time || *first < kEpoch || *time < kEpoch) continue;
+
     if (name == "schedule") marks.schedule = {*first, *time, parse_details(mark)};
     if (name == "paused") marks.paused = {*first, *time, parse_details(mark)};
     if (name == "acknowledged") marks.acknowledged = {*time, take_time(mark).value_or(*time)};

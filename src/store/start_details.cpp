@@ -35,6 +35,7 @@ std::string with_details(const std::string& token, const StartDetails& details) 
   if (details.clock_offset) add("offset", details.clock_offset->count());
   if (details.took_ms) add("took", *details.took_ms);
   if (details.forwarded_signal != 0) add("signal", details.forwarded_signal);
+
   std::string result = without_note(token);
   // Inserts the note before the final :PID:SINCE.
   if (!text.empty()) result.insert(result.rfind(':', result.rfind(':') - 1), " [" + text + "]");
@@ -47,6 +48,7 @@ StartDetails parse_details(std::string_view text) {
     std::string_view value = take_field(text, ";");
     const std::string_view name = take_field(value, "=");
     const std::optional<std::int64_t> number = parse_stored_number(value);
+
     if (name == "schedule") details.schedule = percent_decode(value);
     if (name == "zone") details.zone = percent_decode(value);
     if (name == "due") details.due = from_unix(number.value_or(0));

@@ -71,11 +71,13 @@ std::optional<Holder> parse_origin(std::string_view text) {
   if (!since) return std::nullopt;
   const auto pid = take_last_number(text);
   if (!pid || *pid == 0) return std::nullopt;
+
   // Only older versions store an empty host name; newer ones store "unknown".
   if (text.empty()) text = "unknown";
   const std::size_t open = text.ends_with(']') ? text.find(kNoteOpen) : std::string_view::npos;
   Holder holder{printable(text.substr(0, open), 255), *pid, from_unix(*since)};
   if (open == std::string_view::npos) return holder;
+
   text.remove_suffix(1);
   text.remove_prefix(open + kNoteOpen.size());
   holder.user = printable(take_field(text, ":"), kMaxUserBytes);
@@ -87,6 +89,7 @@ std::optional<Holder> parse_origin(std::string_view text) {
 std::optional<Holder> parse_holder(std::string_view token) {
   const bool finished = token.ends_with('+');
   if (finished) token.remove_suffix(1);
+
   const std::size_t at = token.find('@');
   if (at == std::string_view::npos || at < kRunIdDigits + 2) return std::nullopt;
   const std::string_view attempt = token.substr(kRunIdDigits + 1, at - kRunIdDigits - 1);
@@ -95,6 +98,7 @@ std::optional<Holder> parse_holder(std::string_view token) {
       !std::all_of(attempt.begin(), attempt.end(), is_digit)) {
     return std::nullopt;
   }
+
   std::optional<Holder> holder = parse_origin(token.substr(at + 1));
   if (holder) holder->finished = finished;
   return holder;
