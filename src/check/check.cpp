@@ -36,6 +36,7 @@ constexpr int kMaxScratchKeys = 4;
 /// How far the server's clock is ahead of ours, assuming that TIME ran half a round trip ago.
 std::optional<Duration> parse_clock_offset(const Reply& time, Duration took) {
   if (time.elements.size() != 2) return std::nullopt;
+
   // Redis replies with strings, and Dragonfly with integers.
   const auto number = [](const Reply& part) -> std::int64_t {
     return part.kind == Reply::Kind::integer ? part.integer : std::atoll(part.text.c_str());
@@ -89,10 +90,12 @@ class ReplicaCheck : public client::Pipeline {
         if (is_required(command)) note_denial(error);
       }
     });
+
     send(declare_key(key, store::pause_key(key)), [this](const Reply& reply) {
       note_request_error(reply);
       denies_pause = redis::is_key_denied(reply.text);
     });
+
     send(declare_key(key, store::occurrence_key(key)), [this, needs_record](const Reply& reply) {
       note_request_error(reply);
       if (needs_record && !denial) note_denial(reply);
@@ -142,18 +145,21 @@ class MasterCheck : public client::Pipeline {
   MasterCheck(const config::Config& config, LockKey scratch_key, std::size_t index)
       : key(std::move(scratch_key)), config_(config) {
     facts.url = config.servers.urls[index];
+
     probe("info", {"INFO"}, [this](const Reply& reply) { facts.info = redis::ServerInfo(reply); });
     probe("role", {"ROLE"}, [this](const Reply& reply) { on_role(reply); });
     probe("config", {"CONFIG", "GET", "save"}, [this](const Reply& reply) {
       if (reply.elements.size() == 2) facts.snapshots = reply.elements[1].text;
     });
     probe("eval", try_commands(key), [this](const Reply& reply) { on_commands(reply); });
+
     probe_keys(declare_keys(store::HistoryKey::none), facts.keys_error);
     probe_keys(declare_keys(store::HistoryKey::standard), facts.history_error);
     probe_keys(declare_keys(store::HistoryKey::tagged), tagged_history_error_);
     probe_keys(declare_key(key, store::occurrence_key(key)), facts.record_error);
     probe_keys(declare_key(key, store::pause_key(key)), facts.pause_error);
     probe_keys(declare_key(key, store::archive_key(key, 0)), facts.archive_error);
+
     if (facts.in_cluster()) {
       probe("cluster", {"CLUSTER", "SLOTS"});
       probe("config", {"CONFIG", "GET", "cluster-node-timeout"}, [this](const Reply& reply) {
@@ -162,6 +168,7 @@ class MasterCheck : public client::Pipeline {
       });
     }
     if (config.servers.wait_replicas > 0) probe("wait", {"WAIT", "0", "0"});
+
     // Sample the keys. SCAN comes last: KeyDB does not reply to commands after it.
     probe("scan", {"SCAN", "0", "COUNT", "1000"}, [this](const Reply& reply) {
       parse_key_sample(reply);
@@ -217,6 +224,7 @@ class MasterCheck : public client::Pipeline {
   void on_role(const Reply& reply) {
     facts.role = printable(redis::role_name(reply));
     if (facts.role != "master" || reply.elements.size() < 3) return;
+
     // Each replica is listed as address, port, offset.
     for (const Reply& entry : reply.elements[2].elements) {
       if (entry.elements.size() < 2) continue;
@@ -232,6 +240,7 @@ class MasterCheck : public client::Pipeline {
     if (reply.text.starts_with("NOAUTH")) failure = redis::classify_unexpected(reply);
     for (const auto& [command, error] : failed_commands(reply))
       facts.failures[command] = error.text;
+
     // Only a real Redis executes the script, which echoes the channel name as its first element.
     const bool echoed = !reply.elements.empty() && reply.elements[0].text == scratch_channel(key);
     facts.not_redis = reply.kind != Reply::Kind::error && !echoed;
@@ -243,6 +252,7 @@ class MasterCheck : public client::Pipeline {
       history_ = store::HistoryKey::tagged;
       facts.history_error = tagged_history_error_;
     }
+
     if (facts.not_redis) return;
     probe("time", {"TIME"}, [this](const Reply& reply) {
       facts.ahead = parse_clock_offset(reply, elapsed());
@@ -254,6 +264,7 @@ class MasterCheck : public client::Pipeline {
     probe("ping", {"PING"}, [this](const Reply&) {
       facts.round_trips.push_back(elapsed());
       if (facts.round_trips.size() < kRoundTrips) return measure_round_trip();
+
       // Test Pub/Sub last: if UNSUBSCRIBE is denied, the connection accepts no other command.
       probe("subscribe", {"SUBSCRIBE", scratch_channel(key)});
       probe("unsubscribe", {"UNSUBSCRIBE", scratch_channel(key)});
@@ -263,10 +274,12 @@ class MasterCheck : public client::Pipeline {
   /// Sets ServerFacts::has_other_keys, unless there is no prefix to tell locks from other keys.
   void parse_key_sample(const Reply& scan) {
     if (scan.elements.size() != 2 || facts.info.empty() || config_.lock.prefix.empty()) return;
+
     const std::vector<Reply>& keys = scan.elements[1].elements;
     const bool uses_other_databases = facts.info.has_keys_outside(facts.url.db);
     // Leave `has_other_keys` unknown for an empty server, which may be a cache that has restarted.
     if (keys.empty() && !uses_other_databases) return;
+
     const auto is_lock = [&prefix = config_.lock.prefix](const Reply& sample) {
       return sample.text.starts_with(prefix) || sample.text.starts_with("{" + prefix);
     };
@@ -293,6 +306,7 @@ std::list<MasterCheck> check_masters(const config::Config& config, client::Batch
 /// Adds the permissions and clocks of its replicas to the facts about a master.
 void check_replicas(const config::Config& config, MasterCheck& node, client::BatchClient& client) {
   if (node.failure) return;
+
   ServerFacts& facts = node.facts;
   // Send no password to the replicas of a single-server URL. Runs never connect to their addresses,
   // and any client that may replicate can announce one.
@@ -304,6 +318,7 @@ void check_replicas(const config::Config& config, MasterCheck& node, client::Bat
     }
     return;
   }
+
   for (const ReplicaCheck& replica : client.query_nodes<ReplicaCheck>(
            node.server_index, node.replicas, node.key, config.lock.occurrence.exists())) {
     if (replica.denial) {
@@ -318,6 +333,7 @@ void check_replicas(const config::Config& config, MasterCheck& node, client::Bat
     } else if (facts.ahead && !replica.ahead) {
       facts.unchecked_replicas.emplace_back(replica.server, replica.clock_error);
     }
+
     if (replica.denies_pause && !replica.denial)
       facts.replicas_without_pause.push_back(replica.server);
     if (replica.ahead && facts.ahead) {
@@ -334,6 +350,7 @@ ServerFindings evaluate_master(const config::Config& config, const MasterCheck& 
         {Severity::bad, refused ? "access" : "reachable", node.failure->reason});
     return entry;
   }
+
   ServerFacts facts = node.facts;
   facts.certificate_expiry = node.certificate_expiry;
   entry.summary = summary_of(facts);
@@ -359,12 +376,14 @@ std::vector<Finding> evaluate_sentinel(const config::Config& config, const Senti
     const redis::Url& url = config.servers.urls[node.server_index];
     return {{Severity::warning, "reachable", redis::sentinel_failure_text(*node.failure, url)}};
   }
+
   const Reply& address = node.address;
   if (address.elements.size() != 2) {
     return {{Severity::warning, "master",
              address.text.empty() ? "unknown master name; check the Sentinel's configuration"
                                   : printable(address.text)}};
   }
+
   const std::string master = address.elements[0].text + ":" + address.elements[1].text;
   std::vector<Finding> findings{{Severity::good, "master", printable(master)}};
   if (is_request_failure(node.state.text)) {
@@ -372,6 +391,7 @@ std::vector<Finding> evaluate_sentinel(const config::Config& config, const Senti
                         fmt::format("SENTINEL MASTER failed: {}; repeat --check",
                                     redis::server_error_text(node.state.text))});
   }
+
   const std::string down_after = redis::master_field(node.state, "down-after-milliseconds");
   findings.push_back(check_sentinel_failover(parse_milliseconds(down_after), config.lock));
   return findings;
@@ -382,6 +402,7 @@ std::vector<Finding> evaluate_list(const config::Config& config,
   std::vector<Finding> findings;
   const std::string advice = report::server_count_warning(config.servers.urls.size());
   if (!advice.empty()) findings.push_back({Severity::warning, "servers", advice});
+
   std::map<std::string, const MasterCheck*> known;
   for (const MasterCheck& node : masters) {
     if (node.failure) continue;
@@ -405,6 +426,7 @@ void check_sentinel_majority(const config::Config& config,
   std::map<std::size_t, std::size_t> replies;
   for (const SentinelCheck& node : sentinels)
     replies[node.server_index] += node.address.elements.size() == 2 ? 1U : 0U;
+
   for (const auto& [index, count] : replies) {
     const redis::Url& url = config.servers.urls[index];
     if (count >= core::quorum_of(url.endpoints.size())) continue;
@@ -433,6 +455,7 @@ int findings_status(const std::vector<ServerFindings>& servers, std::vector<Find
   for (const ServerFindings& entry : servers) {
     findings.insert(findings.end(), entry.findings.begin(), entry.findings.end());
   }
+
   int code = 0;
   for (const Finding& finding : findings) {
     if (finding.severity != Severity::bad) continue;
@@ -447,6 +470,7 @@ int findings_status(const std::vector<ServerFindings>& servers, std::vector<Find
 int check_servers(const config::Config& config, client::BatchClient& client, Log& log) {
   std::list<MasterCheck> masters = check_masters(config, client);
   const auto sentinels = client.query<SentinelCheck>(client::Scope::sentinels, config);
+
   std::vector<ServerFindings> servers;
   servers.reserve(masters.size() + sentinels.size());
   for (MasterCheck& node : masters) check_replicas(config, node, client);
@@ -456,12 +480,14 @@ int check_servers(const config::Config& config, client::BatchClient& client, Log
   }
   for (const SentinelCheck& node : sentinels)
     servers.push_back({node.server, "Sentinel", evaluate_sentinel(config, node)});
+
   std::vector<Finding> list = evaluate_list(config, masters);
   check_sentinel_majority(config, sentinels, list);
   const std::vector<Finding> pauses =
       check_pauses(config, client, usable_masters(config, masters), log);
   list.insert(list.end(), pauses.begin(), pauses.end());
   print_findings(config, servers, list);
+
   // Count a cluster as usable if any of its masters has replied.
   job::Problems problems = job::problems_of(masters);
   for (const MasterCheck& node : masters) {
@@ -469,6 +495,7 @@ int check_servers(const config::Config& config, client::BatchClient& client, Log
     std::erase_if(problems,
                   [&node](const auto& one) { return one.server_index == node.server_index; });
   }
+
   if (!job::has_quorum(problems, config.servers.urls.size())) {
     if (config.servers.is_default) report::warn_about_default_server(log);
     log.error("too few servers are usable to acquire a lock");

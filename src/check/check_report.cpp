@@ -102,6 +102,7 @@ void print_findings(const config::Config& config, const std::vector<ServerFindin
     if (!list.empty()) text += "all servers\n" + text_of(list);
     text += sharing_text(config) + sources_text(config.sources);
   }
+
   inspect::print(text);
 }
 

@@ -56,6 +56,7 @@ class ServerChecks {
       add(Severity::bad, "answers", "invalid Redis protocol reply; check the host and port");
       return std::move(findings_);
     }
+
     check_role();
     check_address();
     check_requests();
@@ -65,6 +66,7 @@ class ServerChecks {
       report_unchecked("rights", "cluster", "the permissions and the other masters");
     }
     if (!facts_.failures.contains("eval")) check_keys();
+
     if (!facts_.info.empty()) {
       check_eviction();
       check_persistence();
@@ -73,6 +75,7 @@ class ServerChecks {
     } else {
       report_unchecked("settings", "info", "eviction, persistence and uptime");
     }
+
     if (config_.servers.urls.size() == 1) findings_.push_back(check_outage(config_.lock));
     check_clock();
     check_replica_access();
@@ -111,6 +114,7 @@ class ServerChecks {
       cause = "is denied";
       remedy = fmt::format("allow it in the ACL ({}), or {}", command_rule(command), remedy);
     }
+
     add(Severity::warning, category,
         fmt::format("{} {}: cannot check {}; {}", ascii_upper(command), cause, subject, remedy));
   }
@@ -122,12 +126,14 @@ class ServerChecks {
     for (const auto& [command, error] : facts_.failures) {
       if (facts_.tried && is_required(command)) reported.insert(error);
     }
+
     const auto check = [&](const std::string& command, const std::string& error) {
       if (!is_request_failure(error) || !reported.insert(error).second) return;
       add(Severity::bad, kIncomplete,
           fmt::format("{} failed: {}; repeat --check", ascii_upper(command),
                       redis::server_error_text(error)));
     };
+
     for (const auto& [command, error] : facts_.failures) check(command, error);
     if (facts_.failures.contains("eval")) return;
     for (const std::string& error : key_errors()) check("eval", error);
@@ -142,6 +148,7 @@ class ServerChecks {
     if (!facts_.in_cluster() && facts_.info.number("cluster_enabled") == 1) {
       add(Severity::bad, "role", redis::kClusterRemedy);
     }
+
     const std::string role = facts_.role.empty() ? facts_.info.field("role") : facts_.role;
     if (role == "slave") {
       add(Severity::bad, "role",
@@ -172,6 +179,7 @@ class ServerChecks {
     const std::string locks = store::escape_pattern(config_.lock.prefix);
     const std::string channels = fmt::format(" &{{{}*", locks);
     const std::string keys = fmt::format(" ~{0}* ~{{{0}*", locks);
+
     if (redis::is_unspecified_denial(error)) {
       // Dragonfly does not say what was denied, so guess keys or channels from the command.
       if (command == "get" || command == "zadd") add_rule(keys);
@@ -181,6 +189,7 @@ class ServerChecks {
     } else if (error.find(" key") != std::string::npos) {
       return add_rule(keys);
     }
+
     // If EVAL is denied, suggest all required commands, because none of them could be tested.
     add_rule(command == "eval" ? " +eval +get +set +pttl +pexpire +del"
                                : " " + command_rule(command));
@@ -207,9 +216,11 @@ class ServerChecks {
     if (!missing.empty()) {
       add(Severity::bad, "rights", "missing permissions; " + acl_remedy(missing.substr(1)));
     }
+
     bool has_optional = true;
     for (const OptionalPermission& permission : kOptionalPermissions)
       has_optional = check_optional(permission) && has_optional;
+
     if (!missing.empty() || !has_optional || redis::is_key_denied(facts_.record_error)) return;
     if (std::ranges::any_of(key_errors(), is_request_failure)) return;
     const bool complete = facts_.unusable_replicas.empty() && facts_.unchecked_replicas.empty() &&
@@ -223,6 +234,7 @@ class ServerChecks {
     if (!facts_.keys_error.empty()) {
       return add(Severity::bad, "keys", redis::classify_error(facts_.keys_error).reason);
     }
+
     if (!facts_.history_error.empty()) {
       add(Severity::warning, "history",
           fmt::format("runs are not recorded: {}; see PERMISSIONS in redlock-run-servers(7)",
@@ -236,6 +248,7 @@ class ServerChecks {
                       redis::classify_error(facts_.archive_error).reason,
                       acl_remedy("~{" + lock_pattern().get() + "}:archive/*")));
     }
+
     check_pause_key();
   }
 
@@ -245,6 +258,7 @@ class ServerChecks {
     const std::string effect = "--pause and --resume fail, and runs can start during a pause";
     const std::string remedy =
         "; to allow it, " + acl_remedy("~" + store::pause_key(lock_pattern()));
+
     if (!facts_.pause_error.empty()) {
       add(Severity::warning, "pause",
           fmt::format("{}: {}{}", effect, redis::classify_error(facts_.pause_error).reason,
@@ -283,6 +297,7 @@ class ServerChecks {
         unsupported.push_back(ascii_upper(command));
       }
     }
+
     if (!unsupported.empty()) {
       add(Severity::warning, "rights",
           fmt::format("the server does not support {}: {}", report::comma_separated(unsupported),
@@ -355,6 +370,7 @@ class ServerChecks {
     if (max_memory == 0 && policy != "noeviction") {
       return add(Severity::good, "eviction", policy + ", but memory is not limited (maxmemory)");
     }
+
     const bool nearly_full =
         max_memory > 0 && facts_.info.number("used_memory") > max_memory / 10 * 9;
     add(nearly_full ? Severity::warning : Severity::good, "eviction",
@@ -372,10 +388,12 @@ class ServerChecks {
                  "unknown: INFO has no aof_enabled; make sure that the server keeps its data in a "
                  "crash, or a job can run again");
     }
+
     const bool snapshots = facts_.snapshots && !facts_.snapshots->empty();
     const char* const setting = snapshots          ? "snapshots only"
                                 : facts_.snapshots ? "none"
                                                    : "AOF disabled, snapshot setting unknown";
+
     const bool has_long_leases = config_.lock.has_auto_ttl && config_.servers.urls.size() == 1;
     const Duration ttl = has_long_leases ? core::kMaxAutoTtl : config_.lock.timing.ttl;
     // Warn even with --min-uptime, which protects only a lease, and even without --schedule or the
@@ -386,6 +404,7 @@ class ServerChecks {
             : fmt::format(
                   "a held lock can also be acquired again, unless all hosts use --min-uptime {}",
                   printable(ttl));
+
     add(Severity::warning, "persistence",
         fmt::format("{}: after a crash, a job can run again despite --schedule, --once-for, "
                     "--once-per or --min-hold; {}\n{}",
@@ -395,6 +414,7 @@ class ServerChecks {
   void check_uptime() {
     const Duration up = Duration::seconds(facts_.info.number("uptime_in_seconds"));
     if (up >= config_.lock.min_uptime) return;
+
     if (facts_.info.field("uptime_in_seconds").empty()) {
       return add(Severity::warning, "uptime",
                  "unknown: INFO has no uptime_in_seconds, so --min-uptime has no effect; make sure "
@@ -422,6 +442,7 @@ class ServerChecks {
           fmt::format("replica {}: {}; check its clock and permissions manually", replica,
                       report::strip_trailing_period(reason)));
     }
+
     for (const auto& [replica, failure] : facts_.unusable_replicas) {
       const char* const remedy = failure.kind == redis::Failure::Kind::refused
                                      ? "ACLs are not replicated, so set up the user, password and "
@@ -450,6 +471,7 @@ class ServerChecks {
     if (!facts_.ahead) {
       return report_unchecked("clock", "time", "the clocks, here or in a run with --schedule");
     }
+
     const Duration offset = *facts_.ahead < Duration() ? Duration() - *facts_.ahead : *facts_.ahead;
     if (offset < Duration::seconds(1))
       return add(Severity::good, "clock", "in sync with this host");
@@ -461,12 +483,14 @@ class ServerChecks {
 
   void check_latency() {
     if (facts_.round_trips.empty()) return;
+
     std::vector<Duration> sorted = facts_.round_trips;
     std::sort(sorted.begin(), sorted.end());
     const auto ms = [](Duration span) { return static_cast<double>(span.ns()) / 1e6; };
     const Duration worst = sorted.back();
     const std::string text = fmt::format("round trip: median {:.2f} ms, max {:.2f} ms ({} samples)",
                                          ms(sorted[sorted.size() / 2]), ms(worst), sorted.size());
+
     if (worst * 2 < config_.lock.timing.node_timeout) return add(Severity::good, "distance", text);
     add(Severity::warning, "distance",
         fmt::format("{}: near the node timeout of {}; raise --ttl or --node-timeout", text,
@@ -508,9 +532,11 @@ std::string summary_of(const ServerFacts& facts) {
   const std::string valkey = facts.info.field("valkey_version");
   if (!redis.empty()) parts.push_back(valkey.empty() ? "redis " + redis : "valkey " + valkey);
   if (!facts.role.empty()) parts.push_back(facts.role == "slave" ? "replica" : facts.role);
+
   const Duration up = Duration::seconds(facts.info.number("uptime_in_seconds"));
   if (!facts.info.field("uptime_in_seconds").empty())
     parts.push_back("up for " + format_duration(up));
+
   // Show the run_id, because one host name can lead to different servers on different hosts.
   const std::string id = facts.info.field("run_id");
   if (!id.empty()) parts.push_back("run_id " + id.substr(0, 8));

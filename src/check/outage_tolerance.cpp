@@ -52,6 +52,7 @@ Finding check_failover(const char* setting, bool known, Duration detection,
     return {known ? Severity::good : Severity::warning, "failover",
             estimate + "; the lease outlasts it"};
   }
+
   std::string remedy = fmt::format("use --ttl {} or lower that setting",
                                    printable(ttl_that_outlasts(lock.timing, failover)));
   if (lock.auto_timing && outlasts(*lock.auto_timing, failover)) {

@@ -69,6 +69,7 @@ std::vector<Finding> check_pauses(const config::Config& config, client::BatchCli
                                   const std::vector<std::vector<redis::Endpoint>>& masters,
                                   Log& log) {
   if (masters.size() == 1) return {};
+
   std::vector<Finding> findings;
   const auto report_failure = [&findings](const auto& query) {
     const std::optional<redis::Failure>& error = query.failure ? query.failure : query.error;
@@ -78,6 +79,7 @@ std::vector<Finding> check_pauses(const config::Config& config, client::BatchCli
                                     "--status for each job",
                                     query.server, report::strip_trailing_period(error->reason))});
   };
+
   job::Progress progress(log);
   PauseKeys keys;
   for (std::size_t i = 0; i < masters.size(); ++i) {
@@ -97,6 +99,7 @@ std::vector<Finding> check_pauses(const config::Config& config, client::BatchCli
         jobs[name].add(config.servers.urls[i].display(), is_paused);
     }
   }
+
   for (const auto& [name, spread] : jobs) {
     if (!spread.is_partial()) continue;
     findings.push_back({report::Severity::warning, "pause",

@@ -41,6 +41,7 @@ LockKey unique_key_beside(const LockKey& key) {
   const std::string stem = fmt::format("{} {}-", key.get(), os::random_bits());
   const int slot = crc16(key.get()) & kSlotMask;
   const std::uint16_t stem_crc = crc16(stem);
+
   std::uint32_t number = 0;
   while ((crc16(std::to_string(number), stem_crc) & kSlotMask) != slot) ++number;
   return LockKey(stem + std::to_string(number));
@@ -95,10 +96,12 @@ class Trial : public KeyRemoval {
       const store::LeaseParameters late = new_run("check");
       expect("skipping a done occurrence", late, acquire(late), core::ReplyCode::finished);
     }
+
     if (options_.history != store::HistoryKey::none) {
       send(store::history_command(options_.key, options_.history),
            [this](const redis::Reply& reply) { verify_history(reply); });
     }
+
     remove(keys);
   }
 
@@ -113,13 +116,16 @@ class Trial : public KeyRemoval {
   void fail_and_retry(const std::string& occurrence) {
     const store::LeaseParameters first = new_run(occurrence);
     const store::LeaseParameters second = new_run(occurrence);
+
     expect("acquiring a lock", first, acquire(first), core::ReplyCode::granted);
     store::Request renewal = request_for(first, core::RequestKind::renew);
     renewal.fence = FencingToken(static_cast<std::uint64_t>(to_unix_ms(started_)));
     expect("renewing a lock", first, renewal, core::ReplyCode::granted);
+
     expect("finding a held lock", second, acquire(second), core::ReplyCode::held);
     queue(second);
     hand_over(first, release(first, 1));
+
     expect("acquiring a lock again", second, acquire(second), core::ReplyCode::granted);
     expect("releasing a lock", second, release(second, 0), core::ReplyCode::granted);
   }
@@ -130,12 +136,14 @@ class Trial : public KeyRemoval {
     run.slots = slots_;
     run.run_id = os::random_id();
     run.ttl = kTrialTtl;
+
     const store::Holder origin{
         .host = os::host_name(), .pid = ::getpid(), .since = whole_seconds(started_)};
     run.token = [id = run.run_id, origin](core::Attempt attempt) {
       return store::make_token(id, attempt, origin);
     };
     run.began_at = [started = started_](core::Attempt) { return started; };
+
     // This makes the script read the uptime as for --min-uptime, but without refusing the lock.
     run.multiple_servers = reads_info_;
     run.occurrence = occurrence;
@@ -175,6 +183,7 @@ class Trial : public KeyRemoval {
       request.start->result = core::result_name(verdict);
       request.start->value = exit_status;
     }
+
     results_.emplace_back(run.run_id.substr(0, store::kIdDigits), core::result_name(verdict));
     return request;
   }
@@ -193,6 +202,7 @@ class Trial : public KeyRemoval {
     store::Request request = fallback;
     request.hand_over = true;
     request.notifies_all = request.start.has_value();
+
     const auto rejected = std::make_shared<bool>();
     execute(run, request, [this, request, rejected](const redis::Reply& reply) {
       *rejected = is_rejected(reply);
@@ -223,6 +233,7 @@ class Trial : public KeyRemoval {
                                           ? store::parse_once_reply(reply)
                                           : store::parse_reply(request.kind, reply);
     if (parsed.outcome.reply_code == expected) return;
+
     if (request.start) step += " with --once-for";
     report(step, reply);
   }
@@ -234,6 +245,7 @@ class Trial : public KeyRemoval {
       return run != history->runs.end() && run->state_name() == result.second &&
              run->age < kTrialTtl;
     };
+
     const bool intact = history && std::cmp_greater_equal(history->fence, to_unix_ms(started_)) &&
                         history->success_age && std::ranges::all_of(results_, is_recorded);
     if (!intact) report("reading back the history", reply);
@@ -242,6 +254,7 @@ class Trial : public KeyRemoval {
   /// Makes the failure of `step` the finding, unless there is one: later steps depend on earlier.
   void report(const std::string& step, const redis::Reply& reply) {
     if (finding) return;
+
     const bool is_error = reply.kind == redis::Reply::Kind::error;
     const redis::Failure error = redis::classify_unexpected(reply);
     const std::string text = step + " failed: " + (is_error ? error.reason : "unexpected result");
@@ -274,15 +287,18 @@ std::optional<Finding> run_trial(const config::Config& config, client::BatchClie
   const auto trials =
       client.query_nodes<Trial>(master.server_index, {master.endpoint}, config, options);
   const Trial& trial = trials.front();
+
   std::optional<Finding> finding = trial.finding;
   if (trial.failure) {
     finding = {Severity::bad, kIncomplete,
                fmt::format("cannot test the scripts: {}; repeat --check", trial.failure->reason)};
   }
+
   if (trial.has_removed_all()) return finding;
   const auto again =
       client.query_nodes<KeyRemoval>(master.server_index, {master.endpoint}, trial.keys);
   if (again.front().has_removed_all()) return finding;
+
   if (!finding) finding = {Severity::bad, kIncomplete, "cannot delete the scratch keys"};
   finding->text += fmt::format("; delete any keys that contain '{}'", printable(options.key.get()));
   return finding;

@@ -27,6 +27,7 @@ std::string escape(std::string arg) {
   // Append kEscape, or CLI11 would read `--prefix=` as `--prefix` and `--quiet=true` as `--quiet`,
   // and might treat a value in brackets as a list.
   if (arg.find('=') != std::string::npos || arg.ends_with(']')) arg += kEscape;
+
   // Escape a later dash in short options, or CLI11 would read `-q-json` as `-q --json`.
   const std::size_t dash = arg.find('-', 1);
   if (is_option(arg) && dash != 1 && dash != std::string::npos) arg.insert(dash, 1, kEscape);
@@ -47,6 +48,7 @@ std::string unknown_option(const std::string& arg) {
     return is_word ? "unknown option " + name + "; a long option needs two dashes"
                    : std::string(error);
   }
+
   const std::string hint = suggest(name, Origin::command_line);
   return "unknown option " + name + (hint.empty() ? "; see --help" : hint);
 }
@@ -58,8 +60,10 @@ void add_value(CommandLine& line, const Option& option, const std::string& text)
   } else if (is_flag && text.ends_with(kEscape)) {
     line.errors.push_back(option.name() + " is a flag and takes no value; see --help");
   }
+
   if (option.has(kAction)) line.has_action = true;
   if (option.has(kInformation) && line.information == nullptr) line.information = &option;
+
   std::vector<OptionValue>& values = line.values[&option];
   values.push_back(
       {is_flag ? "1" : unescape(text), Origin::command_line, option.name(), values.size() + 1});
@@ -83,6 +87,7 @@ class OptionParser {
   explicit OptionParser(const std::vector<std::string>& args) {
     std::vector<std::string_view> candidates;
     std::copy_if(args.begin(), args.end(), std::back_inserter(candidates), is_option);
+
     app_.set_help_flag();
     app_.allow_extras()->prefix_command();
     for (const Option& option : all_options()) {
@@ -116,6 +121,7 @@ CommandLine parse_command_line(const std::vector<std::string>& args) {
   std::vector<std::string> pending{std::string(kEndOfArguments)};
   std::transform(args.rbegin(), args.rend(), std::back_inserter(pending), escape);
   const auto at_end = [&] { return pending.size() <= 1; };
+
   OptionParser parser(args);
   CommandLine line;
   for (; !at_end(); pending.pop_back()) {
@@ -131,6 +137,7 @@ CommandLine parse_command_line(const std::vector<std::string>& args) {
       }
       if (at_end()) break;
     }
+
     if (line.name) {
       line.rest.push_back(unescape(pending.back()));
     } else {

@@ -66,6 +66,7 @@ std::vector<ConfigLine> read_config(const std::string& path) {
   if (content.value().find('\0') != std::string::npos) {
     fail(fmt::format("{} is binary or UTF-16; save it as UTF-8", shown), config::kExitConfig);
   }
+
   const std::string normalized = normalize_newlines(content.value());
   std::string_view rest = normalized;
   std::vector<ConfigLine> lines;
@@ -76,6 +77,7 @@ std::vector<ConfigLine> read_config(const std::string& path) {
     if (number == 1 && text.starts_with("\xEF\xBB\xBF")) text.remove_prefix(3);  // UTF-8 BOM
     const std::string_view line = trimmed(text);
     if (line.empty() || line.front() == '#') continue;
+
     const std::size_t equals = line.find('=');
     if (equals == std::string_view::npos || equals == 0) {
       fail(fmt::format("{}: syntax error; expected key = value", location), config::kExitConfig);
@@ -92,11 +94,13 @@ std::vector<ConfigLine> read_config(const std::string& path) {
 std::string file_text(const OptionValue& value, const Option& option) {
   const std::string& text = value.text;
   if (text.empty() || option.has(kVerbatim)) return text;
+
   if (const std::size_t end = text.find(text[0], 1);
       (text[0] == '"' || text[0] == '\'') && end != std::string::npos) {
     const std::string_view rest = trim_blanks(std::string_view(text).substr(end + 1));
     if (rest.empty() || rest.front() == '#') return text.substr(1, end - 1);
   }
+
   // Keep a '#' in a path, because "job #1" is a valid file name, but reject the ambiguous " # ".
   if (in_comma_list(option.value_name, "FILE,DIR") ||
       (option.key() == "cgroup" && text.find('/') < text.find('#'))) {
@@ -104,6 +108,7 @@ std::string file_text(const OptionValue& value, const Option& option) {
     value.reject(
         "'#' may be part of the path; put the path in quotes, or the comment on a line of its own");
   }
+
   for (std::size_t i = 1; i < text.size(); ++i) {
     if ((text[i] != '#' && text[i] != ';') || (text[i - 1] != ' ' && text[i - 1] != '\t')) continue;
     // After a URL, reject a "comment" that may be the rest of a password, or ';' and another URL.
@@ -118,6 +123,7 @@ std::string file_text(const OptionValue& value, const Option& option) {
 bool has_credentials(std::string_view text) {
   if (text.find('@', std::min(text.find("://"), text.size())) != std::string_view::npos)
     return true;
+
   while (text.find('=') != std::string_view::npos) {
     const std::string key = normalize_key(trimmed(take_field(text, "=")));
     if (key.ends_with("password") || key.ends_with("password-command")) return true;
@@ -130,6 +136,7 @@ const Option& option_for(const ConfigLine& line) {
     if (option.is_presettable() && !option.has(kNotInFile) && option.key() == line.key)
       return option;
   }
+
   fail(fmt::format("{}: unknown configuration key{}", line.location,
                    suggest("--" + line.key, Origin::file)),
        config::kExitConfig);
@@ -154,6 +161,7 @@ std::string find_default_config(const char* config_home, const char* home) {
   } else if (or_empty(home).starts_with('/')) {
     user_file = fmt::format("{}/.config/{}", home, kFileName);
   }
+
   for (const std::string& path : {user_file, std::string("/etc/") + kFileName}) {
     // Use lstat, so that a dangling symlink is reported as unreadable instead of being skipped.
     struct stat file{};
@@ -168,6 +176,7 @@ OptionValues file_values(const std::string& path) {
     const Option& option = option_for(line);
     OptionValue value{line.value, Origin::file, line.location + ": " + line.key};
     value.text = file_text(value, option);
+
     // Reject credentials in other settings, because messages and key names would expose them.
     if (!option.has(kMayHavePassword) && has_credentials(value.text))
       value.reject("the value contains credentials; put each setting on a line of its own");

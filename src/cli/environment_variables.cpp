@@ -16,6 +16,7 @@ namespace {
 std::string unquote(std::string text, const Option& option) {
   if (text.ends_with('\r')) text.pop_back();
   if (text.size() < 2 || option.has(kVerbatim)) return text;
+
   const char quote = text.front();
   const bool quoted = (quote == '"' || quote == '\'') && text.find(quote, 1) == text.size() - 1;
   return quoted ? text.substr(1, text.size() - 2) : text;
@@ -33,8 +34,10 @@ bool is_read_variable(std::string_view name) {
 bool is_service_link(std::string_view name, std::string_view value) {
   if (name.ends_with("_SERVICE_HOST") || name.find("_SERVICE_PORT") != std::string_view::npos)
     return true;
+
   // Match NAME_PORT only with a value like tcp://HOST:PORT; a plain number was set by the user.
   if (name.ends_with("_PORT") && in_comma_list(take_field(value, ":"), "tcp,udp,sctp")) return true;
+
   // Match PORT followed by a number, as in REDLOCK_RUN_PORT_6379_TCP_ADDR.
   for (std::string_view previous; !name.empty();) {
     const std::string_view word = take_field(name, "_");
@@ -65,6 +68,7 @@ std::vector<config::Config::Warning> empty_variables(const OptionValues& given,
     if (!option.has(kSafeguard) || given.contains(&option)) continue;
     const std::string variable = option.variable();
     if (get_env(variable.c_str()) == nullptr) continue;
+
     warnings.push_back(
         {LogLevel::error,
          fmt::format("{} is empty, so the default applies, which can weaken the lock; give the "
@@ -81,6 +85,7 @@ std::vector<config::Config::Warning> unknown_variables(char* const* environment)
     if (!value.starts_with(kVariablePrefix)) continue;
     const std::string_view name = take_field(value, "=");
     if (is_read_variable(name) || is_service_link(name, value)) continue;
+
     // Only warn, not log an error, if the variable is empty or is a container image's version.
     const bool is_harmless = value.empty() || name == "REDLOCK_RUN_VERSION";
     const std::string key = normalize_key(name);

@@ -26,9 +26,11 @@ std::string short_help() {
   std::string text =
       "redlock-run [OPTION]... NAME {-c 'SHELL COMMAND' | [--] COMMAND [ARG]...}\n"
       "Run COMMAND on one host at a time, while holding the lock NAME in Redis.\n\n";
+
   for (const Option& option : all_options()) {
     if (option.has(kCommon)) text += format_option(option);
   }
+
   return text + R"(
 Of the hosts that share a server and have this crontab line, one runs the job:
   30 2 * * * redlock-run -q --schedule '30 2 * * *' dump -c 'dump-db > db.sql'
@@ -48,12 +50,14 @@ redlock-run [OPTION]... --forget NAME [--once-for ID | --schedule EXPR]
 Acquire the lock NAME in Redis, run COMMAND while renewing the lease, release
 the lock, and exit with COMMAND's status. Defaults are shown in brackets.
 )";
+
   std::string_view group;
   for (const Option& option : all_options()) {
     if (option.group != group) text += fmt::format("\n{}:\n", option.group);
     group = option.group;
     text += format_option(option);
   }
+
   return text + R"(
 Durations: 10 (seconds), 0.5, 500ms, 30s, 2m, 1h30m, 1d, inf. Most options can
 be set in the environment (REDLOCK_RUN_TTL=1m) or in a configuration file

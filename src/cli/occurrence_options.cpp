@@ -38,17 +38,20 @@ void apply_schedule(config::LockConfig& lock, const std::string& text, config::G
                     text));
   }
   const auto [expression, own_zone] = value_or_fail(parsed);
+
   // Use the time zone in the expression if it has one, and otherwise CRON_TZ.
   const char* const cron_tz = own_zone.empty() ? get_env("CRON_TZ") : own_zone.c_str();
   const schedule::UtcOffset zone =
       value_or_fail(own_zone.empty() ? schedule::time_zone(cron_tz, get_env("TZ"))
                                      : schedule::shared_zone(own_zone));
+
   const schedule::Occurrence current = schedule::current_occurrence(expression, zone, now);
   if (current.next_due - now > schedule::kMaxSearch) {
     fail(
         "--schedule: daylight saving time skips every scheduled time in this zone; use another "
         "hour, or UTC");
   }
+
   lock.occurrence.id = current.id;
   lock.occurrence.details = {.schedule = schedule::canonical_text(expression),
                              .zone = schedule::zone_name(cron_tz, get_env("TZ")),
@@ -67,6 +70,7 @@ void resolve_occurrence(Settings& settings, config::GetEnv get_env, WallTime now
     if (settings.attempts) fail("--attempts requires --schedule or --once-for");
     return;
   }
+
   if (settings.schedule && occurrence.exists())
     fail("--schedule and --once-for are mutually exclusive");
   const char* const option = settings.schedule ? "--schedule" : "--once-for";
@@ -80,6 +84,7 @@ void resolve_occurrence(Settings& settings, config::GetEnv get_env, WallTime now
     fail(fmt::format("{} cannot be used with {}; --status shows a single occurrence", option,
                      settings.action_source));
   }
+
   occurrence.max_starts = settings.attempts.value_or(settings.schedule ? 1 : 0);
   occurrence.max_delay = settings.max_delay.value_or(Duration::infinite());
   occurrence.may_poll = settings.max_delay || occurrence.max_starts != 1;

@@ -64,9 +64,11 @@ void check_subcommand(Settings& settings, const CommandLine& line, const char* s
       kSubcommands,
       [&line](const Subcommand& each) { return in_comma_list(*line.name, each.names); });
   if (subcommand == std::end(kSubcommands)) return;
+
   const std::string hint =
       fmt::format("'{}' was parsed as NAME; did you mean {}?", *line.name, subcommand->usage);
   if (line.rest.empty()) fail("COMMAND is missing: " + hint);
+
   // Do not warn if the line is evidently a run, because cron would mail the warning every time.
   if (has_run_option(line) || !fits_subcommand(*subcommand, line.rest)) return;
   const std::string& command = line.rest.front();
@@ -85,6 +87,7 @@ void check_misplaced_option(const CommandLine& line, const char* search_path) {
   if (line.rest.empty()) return;
   const std::string& arg = line.rest.front();
   if (arg.size() < 2 || arg.front() != '-' || is_program(arg, search_path)) return;
+
   // Show the option without an attached value, which could be a password.
   const std::string option = arg.substr(0, arg.starts_with("--") ? arg.find('=') : 2);
   const bool name_missing = is_program(*line.name, search_path);
@@ -98,6 +101,7 @@ bool is_relative_path(const std::string& name, const std::vector<std::string>& a
   if (name.starts_with('/')) return false;
   const std::size_t slash = name.find('/');
   if (in_comma_list(name.substr(0, slash), ".,..")) return true;
+
   // Recognize a script that was started with `sh SCRIPT` and re-executes itself under the lock.
   const auto runs_script = [&name](const std::string& shell, const std::string& script) {
     return script == name && in_comma_list(file_name_of(shell), "sh,bash,dash,ksh,zsh");
@@ -127,6 +131,7 @@ Launcher launcher_of(std::string_view name) {
   const std::string_view program = file_name_of(name);
   // Treat a path as a program only in a bin directory; `team/php` or `/var/lock/php` is a name.
   if (program != name && !name.substr(0, name.rfind('/')).ends_with("bin")) return Launcher::none;
+
   if (in_comma_list(program, kShells)) return Launcher::shell;
   if (in_comma_list(program, kWrappers)) return Launcher::wrapper;
   const std::string_view unversioned =
@@ -153,6 +158,7 @@ void check_name(Settings& settings, const CommandLine& line) {
   const bool is_url = redis::is_url(*line.name);
   const Launcher launcher = launcher_of(*line.name);
   if (line.rest.empty() || (!is_url && launcher == Launcher::none)) return;
+
   const std::string text =
       fmt::format("the lock is named '{}': is {}?", *line.name,
                   is_url ? "-r missing before it" : "NAME missing before the command");
@@ -185,10 +191,12 @@ void check_schedule_quotes(Settings& settings, const CommandLine& line,
   const bool has_only_name =
       is_run ? has_separator(line) : line.rest.empty() && settings.action != config::Action::check;
   if (!settings.schedule || has_only_name || !is_schedule(*settings.schedule)) return;
+
   std::string text = *settings.schedule;
   auto next = std::ranges::find_if(
       args, [&text](const std::string& arg) { return arg == text || arg == "--schedule=" + text; });
   RR_ASSERT(next != args.end());
+
   std::string longest;
   // The longest expression is that of cron, with one word for each field.
   for (std::size_t words = 1; words < schedule::kFieldCount && ++next != args.end(); ++words) {
@@ -196,6 +204,7 @@ void check_schedule_quotes(Settings& settings, const CommandLine& line,
     if (is_schedule(text)) longest = text;
   }
   if (longest.empty()) return;
+
   settings.has_unquoted_schedule = true;
   settings.warnings.push_back(
       {LogLevel::error, fmt::format("--schedule: the expression ends after '{}'; put all of it in "
@@ -212,12 +221,14 @@ void check_operands(Settings& settings, const CommandLine& line, config::GetEnv 
     check_subcommand(settings, line, get_env("PATH"));
     check_misplaced_option(line, get_env("PATH"));
   }
+
   if (is_relative_path(*line.name, line.rest)) {
     settings.warnings.push_back(
         {LogLevel::warning,
          "NAME is a relative path, and another path to the same file is a different lock; use a "
          "fixed NAME on all hosts"});
   }
+
   check_name(settings, line);
 }
 

@@ -24,6 +24,7 @@ void store_prefix(Settings& settings, Value value) {
   if (text.size() > kMaxPrefixSize) {
     fail(fmt::format("{} is longer than {} bytes", value.source, kMaxPrefixSize));
   }
+
   // Reject a prefix that seems to include a quote or comment, which could give hosts different
   // locks. Stripping these is not safe either, because older versions on other hosts keep them.
   const auto has = [&](const char* part) { return text.find(part) != std::string::npos; };
@@ -33,6 +34,7 @@ void store_prefix(Settings& settings, Value value) {
     value.reject(value.invalid("prefix") +
                  "; write it without quotes, and comments on lines of their own");
   }
+
   settings.lock.prefix = text;
 }
 
@@ -49,12 +51,14 @@ void store_occurrence(Settings& settings, Value value) {
   if (value.text.size() > kMaxIdSize) {
     value.reject(fmt::format("the ID is longer than {} bytes; use a hash of it", kMaxIdSize));
   }
+
   // Reject an ID that is an option, as after an unquoted empty variable: it would never change.
   if (value.text.starts_with('-') && is_option_name(value.text.substr(0, value.text.find('=')))) {
     value.reject(
         "the ID is missing before the next option; if it comes from a variable, check that it is "
         "set");
   }
+
   settings.lock.occurrence.id = value.text;
 }
 
@@ -69,6 +73,7 @@ void store_max_delay(Settings& settings, Value value) {
 Duration lease_duration(Value value, Duration min = Duration(), std::string_view hint = {}) {
   const Duration duration = value.duration(hint);
   if (duration >= min && duration <= core::kMaxTtl) return duration;
+
   constexpr int kMsPerDay = 86'400'000;
   const std::int64_t max_days = core::kMaxTtl.ms() / kMsPerDay;
   if (min == Duration())
@@ -99,6 +104,7 @@ std::string tls_value(Settings& settings, Value value) {
 /// closed its inherited descriptors.
 std::string report_path(Value value) {
   if (value.text.empty()) fail(value.source + " is empty");
+
   std::string path = absolute_path(value.text);
   for (const char* const inherited : {"/dev/std", "/dev/fd/", "/proc/self/"}) {
     if (!path.starts_with(inherited)) continue;
@@ -145,6 +151,7 @@ void store_note(Settings& settings, Value value) {
   if (!value.is_preset() && is_option_name(value.text.substr(0, value.text.find('='))))
     value.reject(
         "the text is missing before the next option; if it comes from a variable, quote it");
+
   // Hide URL passwords in the note, because CI systems put access tokens into repository URLs.
   settings.lock.note = redis::redact_url_passwords(value.text);
 }

@@ -34,6 +34,7 @@ bool OptionValue::boolean() const {
 
 Duration OptionValue::duration(std::string_view hint) const {
   if (const auto parsed = parse_duration(text)) return *parsed;
+
   // Report an overflow if the text becomes valid when all its digits are replaced by zeros.
   std::string zeroed = text;
   std::ranges::replace_if(zeroed, is_digit, '0');

@@ -28,6 +28,7 @@ void report_overridden(Settings& settings, const Option& option,
   const auto lost = std::ranges::find_if(
       values, [&last](const OptionValue& value) { return value.text != last; });
   if (lost == values.end()) return;
+
   settings.warnings.push_back(
       {LogLevel::error,
        fmt::format(
@@ -46,6 +47,7 @@ void report_months(Settings& settings, const Option& option, const OptionValue& 
   if (option.value_name != "DUR" || unit == std::string::npos) return;
   const std::int64_t days = parse_duration(value.text).value_or(Duration()).ms() / kMsPerDay;
   if (days <= (option.has(kMayBeMonths) ? kMaxPlausibleDays : 0)) return;
+
   const auto with_unit = [&](const char* name) {
     return std::string(value.text).replace(unit, 1, name);
   };
@@ -59,16 +61,19 @@ void report_months(Settings& settings, const Option& option, const OptionValue& 
 void store_values(Settings& settings, const OptionValues& given, bool early) {
   for (const auto& [option, values] : given) {
     if (option->has(kEarly) != early) continue;
+
     for (const OptionValue& value : values) {
       // Reject the variable: nested runs would inherit it, and older versions would repeat the job.
       if (option->has(kRejectsVariable) && value.is_preset()) {
         value.reject(
             fmt::format("not supported as a variable; use {} on the command line", option->name()));
       }
+
       if (!option->has(kRepeatable) && &value != &values.back()) continue;
       report_months(settings, *option, value);
       option->store(settings, value);
     }
+
     if (option->has(kSelectsWork)) report_overridden(settings, *option, values);
   }
 }
@@ -89,6 +94,7 @@ void check_empty_values(Settings& settings) {
                          "weaken the lock; add the URL, or remove the line"});
     std::erase_if(settings.urls, is_empty);
   }
+
   if (!settings.config_file || !settings.config_file->text.empty()) return;
   const std::string text = settings.config_file->source +
                            ": the path is empty, so no configuration file is read; specify a file, "
@@ -99,9 +105,11 @@ void check_empty_values(Settings& settings) {
 
 void store_sources(Settings& settings, const std::string& path, config::GetEnv get_env) {
   settings.sources.file = path;
+
   std::string other = find_default_config(get_env("XDG_CONFIG_HOME"), get_env("HOME"));
   if (other == path) other = find_default_config(nullptr, nullptr);
   if (other != path) settings.sources.hidden_file = other;
+
   if (!settings.urls.empty()) settings.sources.servers = settings.urls.front().source;
 }
 
@@ -110,11 +118,13 @@ void store_sources(Settings& settings, const std::string& path, config::GetEnv g
 void store_with_presets(Settings& settings, OptionValues& given, config::GetEnv get_env) {
   given.merge(environment_values(get_env));
   store_values(settings, given, /*early=*/true);
+
   const std::string path = settings.config_file
                                ? settings.config_file->text
                                : find_default_config(get_env("XDG_CONFIG_HOME"), get_env("HOME"));
   if (!path.empty()) given.merge(file_values(path));
   settings.warnings = empty_variables(given, get_env);
+
   store_values(settings, given, /*early=*/true);
   store_values(settings, given, /*early=*/false);
   check_empty_values(settings);
@@ -140,6 +150,7 @@ void check_action(const Settings& settings, const CommandLine& line) {
     fail(fmt::format("--overdue and {} are mutually exclusive", source_of(line, "within")));
   if (settings.inspect.remind && !settings.inspect.overdue && !settings.inspect.within)
     fail("--remind requires --overdue or --within");
+
   if (settings.action == pause && !line.name) fail(fmt::format("NAME is missing{}", kPauseUsage));
   if (settings.action != run && !line.rest.empty()) {
     fail(fmt::format("{}: unexpected argument '{}'; this option does not run a COMMAND{}",
@@ -167,10 +178,12 @@ void resolve_name(Settings& settings, const std::optional<std::string>& name) {
       (name->find('@') != std::string::npos || !redis::find_url_passwords(*name).empty())) {
     fail("NAME is a server URL; put -r before each URL");
   }
+
   if (!requires_name(settings.action, name)) {
     if (name) settings.inspect.glob = *name;
     return;
   }
+
   if (!name) {
     fail(settings.action == config::Action::run ? "NAME and COMMAND are missing; see --help"
                                                 : "NAME is missing; see --help");
@@ -181,6 +194,7 @@ void resolve_name(Settings& settings, const std::optional<std::string>& name) {
     if (name->starts_with(dash))
       fail("NAME begins with a Unicode dash; use an ASCII - for options");
   }
+
   settings.lock.name = LockName(*name);
   const Result<LockKey> key = store::make_lock_key(settings.lock.prefix, settings.lock.name);
   if (!key) fail(key.error().message);
@@ -200,6 +214,7 @@ void resolve_opposing_options(Settings& settings) {
   if (settings.nonblock_origin == settings.wait_origin && settings.lock.wait > Duration()) {
     fail("-n and -w are mutually exclusive");
   }
+
   if (settings.quiet_origin != Origin::none && settings.quiet_origin >= settings.verbose_origin) {
     settings.output.log_level = LogLevel::error;
   }
@@ -219,6 +234,7 @@ std::vector<std::string> extract_command(CommandLine& line, config::GetEnv get_e
       fail(args.front() + " takes exactly one argument, the shell command; put it in quotes");
     return {user_shell(get_env), "-c", args[1]};
   }
+
   if (!args.empty() && args.front() == "--") args.erase(args.begin());
   if (args.empty()) {
     const char* const hint = parse_integer<unsigned>(*line.name)
@@ -260,11 +276,13 @@ std::variant<config::Config, Information, UsageError> parse_options(
   try {
     if (line.information != nullptr) return requested_information(settings, line);
     if (!line.errors.empty()) fail(line.errors.front());
+
     store_with_presets(settings, line.values, get_env);
     check_schedule_quotes(settings, line, args);
     check_action(settings, line);
     resolve_name(settings, line.name);
     identifies_run = settings.action == config::Action::run && !line.rest.empty();
+
     resolve_servers(settings, get_env);
     resolve_slots(settings);
     resolve_opposing_options(settings);
@@ -272,6 +290,7 @@ std::variant<config::Config, Information, UsageError> parse_options(
     resolve_occurrence(settings, get_env, whole_seconds(now));
     resolve_timing(settings);
     settings.lock.limits = wait_limits(settings, now);
+
     // Check the operands last: if an option took NAME as its value, that is the error to report.
     if (settings.action == config::Action::run) {
       // Leave the report files alone after an error from here on, because NAME may be wrong.

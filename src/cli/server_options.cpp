@@ -45,6 +45,7 @@ std::optional<std::string> url_for_connection_string(const OptionValue& value) {
   if (options.contains("user")) url += "USER";
   if (options.contains("password")) url += ":PASSWORD";
   if (!url.ends_with('/')) url += '@';
+
   const std::string start = url;
   for (const std::string_view host : hosts) {
     // Add the port 6380, which StackExchange.Redis uses by default with TLS, but a URL does not.
@@ -55,6 +56,7 @@ std::optional<std::string> url_for_connection_string(const OptionValue& value) {
   for (const char* const name : {"servicename", "defaultdatabase"}) {
     if (options.contains(name)) url.append("/").append(options[name]);
   }
+
   if (!redis::parse_url(url)) return std::nullopt;
   return value.origin == Origin::file ? start + (sentinel ? "HOST:PORT/MASTER" : "HOST:PORT") : url;
 }
@@ -69,6 +71,7 @@ std::vector<OptionValue> split_urls(const std::vector<OptionValue>& values,
     if (const auto url = url_for_connection_string(value)) {
       value.reject("connection strings are not supported; use the URL " + *url);
     }
+
     if (!value.is_preset()) {
       urls.push_back(value);
       continue;
@@ -76,10 +79,12 @@ std::vector<OptionValue> split_urls(const std::vector<OptionValue>& values,
     for (const std::string_view url : split_words(value.text))
       urls.push_back({std::string(url), value.origin, value.source});
   }
+
   if (urls.size() > kMaxServers) {
     fail(fmt::format("too many servers: {} (at most {}; 3 or 5 is typical)", urls.size(),
                      kMaxServers));
   }
+
   if (!urls.empty()) return urls;
   if (get_env("REDLOCK_RUN_REDIS") != nullptr)
     reject_empty_servers({"", Origin::environment, "REDLOCK_RUN_REDIS"});
@@ -99,6 +104,7 @@ std::string password_from_file(const OptionValue& path) {
     fail(fmt::format("{}: cannot read the file: {}", path.source, std::strerror(errno)),
          config::kExitConfig);
   }
+
   Result<std::string> password = redis::read_password({.file = path.text});
   if (!password) fail(password.error().message, config::kExitConfig);
   return std::move(password).value();
@@ -120,6 +126,7 @@ std::optional<std::string> default_password(const Settings& settings, config::Ge
 redis::Url parse_server(const Settings& settings, const OptionValue& value) {
   Result<redis::Url> url = redis::parse_url(value.text);
   if (!url) value.reject(url.error().message);
+
   // Reject a URL whose verification parameter contradicts the presence or absence of --insecure.
   if (const bool insecure = settings.servers.tls.insecure; url.value().verify == insecure) {
     value.reject(insecure
@@ -128,6 +135,7 @@ redis::Url parse_server(const Settings& settings, const OptionValue& value) {
                      : "a parameter of the URL disables certificate verification; remove it and "
                        "use --cacert FILE for a private CA, or confirm it with --insecure");
   }
+
   for (const redis::Url& other : settings.servers.urls) {
     if (!redis::is_same_server(url.value(), other)) continue;
     const std::string first = other.display();
@@ -137,12 +145,14 @@ redis::Url parse_server(const Settings& settings, const OptionValue& value) {
                                      : fmt::format("and {} are the same server", second)),
          config::kExitConfig);
   }
+
   if (url.value().kind == redis::Url::Kind::cluster && !store::fits_cluster(settings.lock.key)) {
     fail(
         "NAME contains '}' but no hash tag such as {job}, so Redis Cluster cannot store the lock's "
         "keys in one hash slot; choose another NAME",
         config::kExitConfig);
   }
+
   return std::move(url).value();
 }
 
@@ -159,6 +169,7 @@ void resolve_servers(Settings& settings, config::GetEnv get_env) {
   servers.is_default = settings.urls.empty();
   servers.password.file = settings.password_file.text;
   if (servers.password.exists()) servers.password.directory = current_directory();
+
   const std::optional<std::string> password = default_password(settings, get_env);
   for (const OptionValue& value : split_urls(settings.urls, get_env)) {
     redis::Url& url = servers.urls.emplace_back(parse_server(settings, value));
@@ -169,9 +180,11 @@ void resolve_servers(Settings& settings, config::GetEnv get_env) {
     url.password = password;
     url.password_changes = servers.password.exists();
   }
+
   servers.sentinel.password = settings.sentinel_password_file.text.empty()
                                   ? password_from_variable(get_env("REDLOCK_RUN_SENTINEL_PASSWORD"))
                                   : password_from_file(settings.sentinel_password_file);
+
   if (servers.tls.certificate.empty() != servers.tls.key.empty()) {
     fail("--cert and --key must be used together");
   }

@@ -52,6 +52,7 @@ std::string spelling(const Option& option, Origin origin) {
 bool is_typo(std::string_view a, std::string_view b) {
   for (; !a.empty() && !b.empty() && a.front() == b.front(); b.remove_prefix(1)) a.remove_prefix(1);
   for (; !a.empty() && !b.empty() && a.back() == b.back(); b.remove_suffix(1)) a.remove_suffix(1);
+
   if (a.size() <= 1 && b.size() <= 1) return true;
   return a.size() == 2 && b.size() == 2 && a[0] == b[1] && a[1] == b[0];
 }
@@ -80,6 +81,7 @@ std::string similar_name(const std::string& key, Origin origin) {
     if (is_typo(key, known)) mistyped.push_back(name);
     if (key.size() >= kMinAbbreviation && known.starts_with(key)) abbreviated.push_back(name);
   }
+
   const std::vector<std::string>& found = mistyped.empty() ? abbreviated : mistyped;
   return found.size() == 1 ? found.front() : "";
 }
@@ -99,6 +101,7 @@ std::string suggest(std::string_view as_option, Origin origin) {
     if (origin != Origin::command_line && option.name() == as_option && !option.is_presettable())
       return "; this option is valid only on the command line";
   }
+
   std::string best = similar_name(normalize_key(as_option), origin);
   // For an alias, suggest the main name, because aliases are valid only on the command line.
   for (const Option& option : all_options()) {

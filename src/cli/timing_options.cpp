@@ -58,6 +58,7 @@ std::string timing_error_text(const Settings& settings, core::TimingError error)
     return fmt::format(
         "{} is too long for any --ttl, because it must end within the lease; lower it", longest);
   }
+
   const std::string remedy = fmt::format("use --ttl {}s or more", shortest_ttl_seconds(settings));
   if (error == core::TimingError::node_timeout_too_long) {
     return fmt::format(
@@ -81,16 +82,19 @@ void resolve_timing(Settings& settings) {
                                   ? auto_timing(settings, interval)
                                   : with_options(settings, core::Timing::for_ttl(settings.ttl));
   settings.lock.timing = timing;
+
   const bool checks_all_jobs = settings.action == config::Action::check && !settings.schedule;
   const core::Timing advised =
       auto_timing(settings, checks_all_jobs ? Duration::infinite() : interval);
   if (advised.ttl > std::max(timing.ttl, core::kDefaultTtl) &&
       core::check(advised) == core::TimingError::none)
     settings.lock.auto_timing = advised;
+
   settings.tree.kill_after_given = settings.kill_after.has_value();
   settings.inspect.waits_for_all = settings.connect_timeout.has_value();
   settings.lock.min_uptime =
       settings.min_uptime.value_or(settings.servers.urls.size() >= 3 ? timing.ttl : Duration());
+
   if (timing.node_timeout == Duration()) fail("--node-timeout must be greater than 0");
   if (timing.connect_timeout == Duration()) {
     fail("--connect-timeout must be greater than 0; use inf for no limit");

@@ -41,6 +41,7 @@ core::WaitLimits scheduled_limits(const Settings& settings, core::WaitLimits lim
       limits.fallback = {std::max(until_late - kFallbackLead, until_late / 2), Source::max_delay};
   }
   limits.outage = std::min(limits.outage, useful);
+
   // Even healthy servers may need the default timeout to tell whether the occurrence is done.
   const WaitLimit least(core::kDefaultConnectTimeout, Source::none);
   limits.answer = std::min(limits.answer, std::max(useful, least));
@@ -53,6 +54,7 @@ core::WaitLimits wait_limits(const Settings& settings, WallTimeMs now) {
   core::WaitLimits limits{.lock = {settings.lock.wait, Source::wait}};
   if (settings.connect_timeout)
     limits.outage = limits.answer = {*settings.connect_timeout, Source::connect_timeout};
+
   if (settings.schedule) return scheduled_limits(settings, limits, now);
   // With -w, add no time beyond it, because -w limits the whole wait, as in flock(1).
   if (!limits.lock.is_none()) limits.outage = {};

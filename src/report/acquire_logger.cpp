@@ -60,10 +60,12 @@ AcquireLogger::AcquireLogger(const config::Config& config, const core::Run& run,
 
 void AcquireLogger::on(const core::Begin&, TimePoint now) {
   started_at_ = now;
+
   const std::string warning = server_count_warning(servers_.size());
   if (!warning.empty() && !config_.lock.outer_lease) log_.warning(warning);
   if (config_.servers.is_default && !config_.lock.outer_lease) warn_about_default_server(log_);
   warn_about_long_wait();
+
   progress_.start(now);
 }
 
@@ -97,6 +99,7 @@ void AcquireLogger::on(const core::GaveUp& gave_up, TimePoint now) {
           log_.warning(timeout_prefix(now) + describe_holder(now));
         break;
       }
+
       // Log an error, not a warning, for a key without a TTL, which blocks the job indefinitely.
       const std::optional<core::ServerReport>& report = run_.lease().last_held();
       const bool lacks_ttl =
@@ -150,6 +153,7 @@ void AcquireLogger::on(const core::Spawn& spawn, TimePoint) {
   if (spawn.attempt != core::Attempt()) return;
   log_.error(
       "running COMMAND without a lock (--on-error run): other hosts may run it at the same time");
+
   if (!config_.lock.occurrence.exists()) return;
   log_.error(occurrence_name(config_.lock.occurrence.id) +
              " may already be done, and this run will not be recorded");
@@ -158,6 +162,7 @@ void AcquireLogger::on(const core::Spawn& spawn, TimePoint) {
 void AcquireLogger::tick(TimePoint now) {
   stall_.expect_timer(waiting() ? std::max(run_.wakeup(), now) : TimePoint::never());
   if (run_.lease().waits_for_servers() && !std::exchange(outage_logged_, true)) log_outage(now);
+
   if (now < progress_.due_at()) return;
   if (waiting()) {
     progress_.show(progress_text(now), now);
@@ -187,6 +192,7 @@ std::string AcquireLogger::timeout_prefix(TimePoint now) const {
   const Duration waited = now - started_at_;
   const bool is_held = run_.lease().is_last_seen_held();
   const core::WaitLimit limit = current_limit(is_held);
+
   const char* reason = "";
   if (limit.has_passed(waited)) {
     reason = limit_text(limit.source());
@@ -212,6 +218,7 @@ std::string AcquireLogger::progress_text(TimePoint now) const {
   const bool is_current = report && report->may_be_held(now);
   const bool held = report && run_.lease().is_last_seen_held() &&
                     (is_current || reasons_.of_servers(false, now).empty());
+
   const std::optional<Duration> span = current_limit(held).span();
   const std::string limit = span ? " of " + format_duration(*span) : "";
   std::string why = held ? describe_holder(now) : reasons_.of_servers(true, now);
@@ -220,6 +227,7 @@ std::string AcquireLogger::progress_text(TimePoint now) const {
     why = fmt::format("as of {} ago, {}", format_duration(now - report->received_at),
                       describe_holder(report->received_at));
   }
+
   return fmt::format("waiting for {}{}{}: {}", format_duration(now - started_at_), limit,
                      runs_ahead_text(run_.lease()), why);
 }
@@ -237,6 +245,7 @@ void AcquireLogger::log_outage(TimePoint now) {
   constexpr Duration kBriefOutage = Duration::seconds(1);
   const core::WaitLimit limit = current_limit(/*is_held=*/false);
   if (limit.has_passed(kBriefOutage)) return;
+
   const std::optional<Duration> span = limit.span();
   log_.warning(fmt::format("{} for {}: {}",
                            span ? "waiting up to " + format_duration(*span) : "waiting",
@@ -249,6 +258,7 @@ void AcquireLogger::warn_about_long_wait() {
   if (lock.once_per == Duration() || lock.occurrence.exists()) return;
   const Duration cooldown = std::max(core::cooldown_of(lock.once_per), lock.min_hold);
   if (lock.wait < cooldown) return;
+
   log_.warning(
       fmt::format("-w outlasts the {} for which --once-per retains the lock, so a waiting host "
                   "repeats the job; use --schedule or --once-for, or a shorter -w",
@@ -271,11 +281,13 @@ void AcquireLogger::log_acquired(const core::Granted& granted, TimePoint now) {
     log_.info(fmt::format("joined the lease of the outer run in {:.1f}ms", ms));
     return;
   }
+
   const std::string slot =
       slots() > 1
           ? fmt::format("slot {} of {} ", core::slot_of(granted.attempt, slots()) + 1, slots())
           : "";
   log_.info(fmt::format("{}acquired in {:.1f}ms, fencing token {}", slot, ms, granted.fence.get()));
+
   const config::OccurrenceConfig& occurrence = config_.lock.occurrence;
   if (!occurrence.exists()) return;
   log_.info(fmt::format(
@@ -308,6 +320,7 @@ void AcquireLogger::log_unavailable(TimePoint now) {
                        core::quorum_of(servers_.size()), servers_.size(),
                        reasons_.of_refusal(true, now));
   }
+
   if (is_below_min_uptime() && config_.lock.wait == Duration()) text += "; use -w to wait";
   if (servers_.size() == 1 && run_.lease().may_have_key(ServerIndex(0)) &&
       !config_.lock.outer_lease) {
@@ -315,6 +328,7 @@ void AcquireLogger::log_unavailable(TimePoint now) {
         fmt::format("; the request may have left a lock for up to {} (see --status and --break)",
                     format_duration(expires_within(config_.lock, granted_at_, now)));
   }
+
   log_.error(timeout_prefix(now) + text);
 }
 
@@ -324,6 +338,7 @@ void AcquireLogger::log_polling_fallback(const core::ServerReply& reply) {
   const bool held =
       outcome.reply_code == core::ReplyCode::held || outcome.reply_code == core::ReplyCode::gone;
   if (!held || outcome.reason.empty() || std::exchange(polling_logged_, true)) return;
+
   log_.info(fmt::format(
       "{} cannot send release notifications: {}; polling instead (the wait queue requires "
       "+subscribe +unsubscribe +publish +zadd +zrange +zrank +zrem on its channels and keys)",

@@ -15,6 +15,7 @@ void ClockCheck::on_request(const core::Send& send, WallTime now) {
 void ClockCheck::on_reply(const core::ServerReply& reply, WallTime now) {
   const core::Outcome& outcome = reply.outcome;
   if (!outcome.starts) return;
+
   // The request was executed between `sent` and `now`. Assumes the time that gives the smallest
   // offset, so that a delayed reply is not mistaken for a wrong clock.
   const WallTime sent = std::min(sent_[reply.server.get()], now);
@@ -26,6 +27,7 @@ void ClockCheck::on_reply(const core::ServerReply& reply, WallTime now) {
   const std::optional<core::PastRun>& run = outcome.previous_run;
   const std::optional<store::Holder> origin = run ? store::parse_origin(run->origin) : std::nullopt;
   if (!origin || run->unfinished) return;
+
   const WallTime started = std::min(origin->since, from_unix(1LL << 40));
   const WallTime peer_now = started + whole_seconds(run->age);
   const Seconds offset = peer_now - std::clamp(peer_now, sent, now);

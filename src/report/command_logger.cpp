@@ -15,6 +15,7 @@ namespace redlock::report {
 
 void CommandLogger::on(const core::Started&, TimePoint) {
   log_.info("COMMAND started");
+
   const bool warns =
       was_granted_ && !config_.lock.outer_lease && log_.is_enabled(LogLevel::warning);
   const std::string warning = warns ? remote_command_warning(config_.tree.command) : "";
@@ -32,6 +33,7 @@ void CommandLogger::on(const core::Forward& forward, TimePoint) {
     log_.info(fmt::format("sending {} to any remaining processes", signal));
     return;
   }
+
   if (core::requests_termination(forward.signal)) forwarded_termination_ = forward.signal;
   const bool alone = forward.to == core::Recipient::main_then_continue;
   log_.info(
@@ -40,6 +42,7 @@ void CommandLogger::on(const core::Forward& forward, TimePoint) {
 
 void CommandLogger::on(const core::StopTree& stop, TimePoint) {
   if (!stop.signal) return;
+
   const std::string limit = format_duration(config_.tree.max_run);
   const std::string signal = os::signal_name(config_.tree.stop_signal);
   if (!command_status_) {
@@ -86,11 +89,13 @@ void CommandLogger::log_signal(const core::Verdict& verdict) {
   const bool exited = verdict.ending == core::Ending::command_exited;
   const int number = exited ? verdict.forwarded_signal : verdict.value;
   const std::string signal = os::signal_name(number);
+
   // Like a shell, log Ctrl-C on a terminal and SIGPIPE, as from head(1), only at info level.
   // SIGPIPE is an error in an unattended run with an occurrence, because it uses up an attempt.
   const bool is_attended = ::isatty(STDERR_FILENO) == 1;
   const bool expected = (number == SIGINT && is_attended) ||
                         (number == SIGPIPE && (is_attended || !config_.lock.occurrence.exists()));
+
   std::string text;
   if (verdict.ending == core::Ending::interrupted) {
     text = fmt::format("received {} before COMMAND was started", signal);
@@ -105,6 +110,7 @@ void CommandLogger::log_signal(const core::Verdict& verdict) {
                        number == received_signal_ ? "a forwarded " : "", signal,
                        verdict.dumped_core ? " and dumped core" : "");
   }
+
   log_.write(expected ? LogLevel::info : LogLevel::error, text);
 }
 
@@ -129,6 +135,7 @@ void CommandLogger::on_tree_size(std::size_t processes) {
   };
   if (size_logged_ || fits(timing)) return;
   size_logged_ = true;
+
   Duration ttl = timing.ttl;
   while (ttl < core::kMaxTtl / 2 && !fits(timing.with_longer_ttl(ttl))) ttl = ttl * 2;
   log_.warning(

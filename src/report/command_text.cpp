@@ -62,6 +62,7 @@ std::string exec_reason(int error, const std::string& command) {
       return "interpreter not found; check the #! line, also for Windows line endings";
     return ::strerror(error) + std::string(error == EACCES ? "; check the #! line" : "");
   }
+
   if (error != ENOENT || command.find('/') != std::string::npos) {
     return ::strerror(error) + std::string(is_regular_file(command) ? "" : shell_hint(command));
   }
@@ -120,6 +121,7 @@ std::string leftover_text(const std::vector<pid_t>& pids, core::Leftover policy,
   const std::string cause = fmt::format(
       "COMMAND has ended{}, but processes that it started still run: {}",
       signal == 0 ? "" : " after a forwarded " + os::signal_name(signal), list_processes(pids));
+
   switch (policy) {
     case core::Leftover::wait:
       // -k is no remedy without a signal, because only that starts its grace period.
@@ -157,6 +159,7 @@ std::string exec_error_text(const config::Config& config, int error) {
   const std::string shown = is_assignment(command) ? command.substr(0, command.find('=')) + "=..."
                                                    : redis::redact_url_passwords(command);
   std::string text = fmt::format("cannot run '{}': {}", shown, exec_reason(error, command));
+
   if (config.tree.follows_separator || !is_program(name, std::getenv("PATH"))) return text;
   return fmt::format("is NAME missing? The program '{}' was parsed as NAME; {}", name, text);
 }
@@ -166,6 +169,7 @@ std::string remote_command_warning(const std::vector<std::string>& command) {
   const bool script = command.size() == 3 && command[1] == "-c";
   std::vector<std::string_view> words(command.begin(), command.end());
   if (script) words = split_words(command[2]);
+
   const auto is_wrapper_argument = [](std::string_view word) {
     // Skip wrappers, options, numbers and variable assignments to find the actual program.
     return in_comma_list(file_name_of(word), kWrappers) || word.starts_with('-') || word.empty() ||
@@ -173,6 +177,7 @@ std::string remote_command_warning(const std::vector<std::string>& command) {
   };
   words.erase(words.begin(), std::find_if_not(words.begin(), words.end(), is_wrapper_argument));
   if (words.empty()) return {};
+
   const std::string_view program = file_name_of(words.front());
   const auto* const client = std::ranges::find(kClients, program, &Client::program);
   if (client == std::end(kClients)) return {};
@@ -182,6 +187,7 @@ std::string remote_command_warning(const std::vector<std::string>& command) {
   if (!client->subcommands.empty() && std::ranges::none_of(words, is_subcommand)) return {};
   if (!client->local_option.empty() && std::ranges::count(words, client->local_option) > 0)
     return {};
+
   return fmt::format(
       "'{}' starts work outside this process tree, which cannot be stopped if the lease is lost "
       "and may overlap with the next run; {} (see redlock-run-limits(7); -q suppresses this "

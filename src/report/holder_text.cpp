@@ -56,6 +56,7 @@ std::string holder_text(const std::string& token, const std::optional<store::Hol
                         Duration left, const LockKey& key) {
   if (store::is_reservation(token)) return "just released and reserved for the next waiter";
   if (const auto origin = store::parse_pause(token)) return pause_text({*origin, left});
+
   std::string note;
   std::string text = "held by another program";
   if (token.empty()) {
@@ -67,11 +68,13 @@ std::string holder_text(const std::string& token, const std::optional<store::Hol
                          holder->user.empty() ? "" : " (user " + holder->user + ")",
                          local_time(holder->since), format_duration(left), note);
     }
+
     const WallTime since = std::clamp(holder->since, kEpoch, from_unix(1LL << 40));
     const Duration age = to_duration(std::max(os::wall_now() - since, Seconds(0)));
     text = fmt::format("held by {} (pid {}) for {}", user_and_host(*holder), holder->pid,
                        age > Duration() ? format_duration(age) : "less than 1s");
   }
+
   if (left.is_infinite()) {
     return text +
            fmt::format(
@@ -87,11 +90,13 @@ std::string holder_text(const core::Lease& lease, const std::vector<LockKey>& sl
                         TimePoint now) {
   const std::optional<core::ServerReport>& report = lease.last_held();
   if (!report) return "held elsewhere";
+
   const std::uint32_t slots = lease.config().slots;
   const core::KeyHolder& holder = report->holder;
   const Duration left = holder.remaining.is_infinite()
                             ? holder.remaining
                             : std::max(report->received_at + holder.remaining - now, Duration());
+
   // Pass the key of `report->slot`, although `holder` may be that of a slot that expires earlier.
   // The text names the key only if it has no TTL, and then no other slot expires earlier.
   const std::string text = holder_text(holder.token, store::parse_holder(holder.token), left,

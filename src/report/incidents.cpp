@@ -56,6 +56,7 @@ bool is_skipped(const core::Verdict& verdict) {
 bool is_in_use(const std::string& id, const core::Start& start) {
   const WallTime next_due = store::details_of(start).next_due;
   if (next_due != kEpoch) return os::wall_now() < next_due;
+
   const bool is_scheduled_time =
       ::fnmatch("2[0-9]*-[01]?-[0-3]?T[0-2]?:[0-5]*", id.c_str(), 0) == 0;
   return !is_scheduled_time && start_time(start) > os::wall_now() - kRecentAge;
@@ -72,6 +73,7 @@ bool is_recurring(const config::OccurrenceConfig& occurrence,
 bool drops_occurrence(const config::LockConfig& lock, const core::Lease& lease,
                       const core::Verdict& verdict) {
   if (!core::is_dropped(lease, verdict) || !lease.last_held()) return false;
+
   // With --once-per, a holder that has started since the scheduled time counts as this occurrence:
   // during a move to --schedule, some hosts still run the job without recording it.
   const std::optional<store::Holder> holder = store::parse_holder(lease.last_held()->holder.token);
@@ -92,6 +94,7 @@ void IncidentFinder::on_effect(const core::RunEffect& effect) {
     clocks_.on_request(*send, os::wall_now());
     if (send->request.reads_starts && !send->request.reads_only) began_in_time_ = true;
   }
+
   if (std::holds_alternative<core::Granted>(effect)) granted_ = true;
   if (const auto* lost = std::get_if<core::Lost>(&effect))
     has_lost_key_ = lost->why != core::Loss::expired;
@@ -104,6 +107,7 @@ Incidents IncidentFinder::find(const core::Verdict& verdict, TimePoint now) cons
   // A nested run does not look for a --break, because it has no entry in the history.
   if (has_lost_key_ && !config_.lock.outer_lease)
     found.servers_after_loss = responsive_servers(now);
+
   std::vector<std::optional<Incident>> incidents{paused(verdict, now)};
   if (occurrence_.exists()) {
     // Report only the most specific of the three incidents that can explain one skipped start.
@@ -113,12 +117,14 @@ Incidents IncidentFinder::find(const core::Verdict& verdict, TimePoint now) cons
     incidents.insert(incidents.end(), {blocked(verdict, now), mismatch, unfinished(verdict),
                                        wrong_clock(verdict), late(verdict), eviction()});
   }
+
   for (std::optional<Incident>& incident : incidents) {
     if (!incident) continue;
     incident->notice.host = os::host_name();
     incident->notice.time = os::wall_now();
     found.all.push_back(std::move(*incident));
   }
+
   // Let the servers vote on who reports only after a routine result (one that -q hides). Any other
   // result is printed anyway, and may be due to an outage, in which case the vote would fail too.
   if (core::is_routine(verdict)) found.servers = responsive_servers(now);
@@ -145,6 +151,7 @@ Incident IncidentFinder::dropped(Kind kind, std::string cause, std::string detai
 
 std::optional<Incident> IncidentFinder::blocked(const core::Verdict& verdict, TimePoint now) const {
   if (!began_in_time_ || !drops_occurrence(config_.lock, lease_, verdict)) return std::nullopt;
+
   const core::KeyHolder& holder = lease_.last_held()->holder;
   // Store the holder's token only for a run: another program's value may be long or a secret.
   const bool is_run = holder.is_running || holder.is_retained;
@@ -168,6 +175,7 @@ std::optional<Incident> IncidentFinder::paused(const core::Verdict& verdict, Tim
   const bool is_needed = occurrence_.exists() || config_.lock.wait > Duration();
   const bool is_routine = config_.output.held_code == 0 || !occurrence_.details.schedule.empty();
   if (!is_needed || is_routine || config_.output.log_level != LogLevel::error) return std::nullopt;
+
   const std::string request = fmt::format("{} {} {}", lease_.last_held()->holder.token,
                                           occurrence_.id, config_.lock.wait.ms());
   return Incident{{.cause = "paused:" + hash_of(request)},
@@ -176,11 +184,14 @@ std::optional<Incident> IncidentFinder::paused(const core::Verdict& verdict, Tim
 
 std::optional<Incident> IncidentFinder::late(const core::Verdict& verdict) const {
   if (!lease_.is_late()) return std::nullopt;
+
   // Stores a notice without a message, so that later runs treat this paused occurrence as reported.
   if (verdict.ending == core::Ending::paused)
     return Incident{{.cause = "paused", .subject = occurrence_.id}, ""};
+
   const bool held = !began_in_time_ && drops_occurrence(config_.lock, lease_, verdict);
   if (verdict.ending != core::Ending::late && !held) return std::nullopt;
+
   const std::size_t starts = lease_.other_starts().size();
   const std::string limit = format_duration(occurrence_.max_delay);
   return dropped(
@@ -198,12 +209,14 @@ bool IncidentFinder::is_preempted(const core::Verdict& verdict) const {
 
 std::optional<Incident> IncidentFinder::other_schedule(const core::Verdict& verdict) const {
   if (!is_preempted(verdict)) return std::nullopt;
+
   const core::Starts starts = lease_.other_starts();
   // Compare our schedule with that of the first start, which is the successful one, if any.
   const std::string other = store::details_of(starts.front()).schedule;
   const std::string& own = occurrence_.details.schedule;
   if (schedule::compare_schedules(own, other) != schedule::Comparison::different_times)
     return std::nullopt;
+
   Incident incident = dropped(
       Kind::other_schedule, "schedule:" + hash_of(own), other,
       fmt::format("it was started {} under a different schedule, '{}' instead of '{}'; give each "
@@ -225,6 +238,7 @@ std::optional<Incident> IncidentFinder::unfinished(const core::Verdict& verdict)
   } else {
     return std::nullopt;
   }
+
   incident.notice.cause = incident.notice.subject = "unfinished:" + incident.unfinished_run;
   incident.once_per = store::OncePer::subject_and_cause;
   return incident;
@@ -233,6 +247,7 @@ std::optional<Incident> IncidentFinder::unfinished(const core::Verdict& verdict)
 std::optional<Incident> IncidentFinder::wrong_clock(const core::Verdict& verdict) const {
   constexpr const char* kAdvice =
       "scheduled jobs may run at the wrong time or be skipped; synchronize the clocks";
+
   const std::optional<Seconds> offset = clocks_.server_offset();
   if (offset && std::chrono::abs(*offset) > kMaxClockOffset) {
     // Put the offset in hours into the cause, so that a wrong server is reported by only one host.
@@ -240,7 +255,9 @@ std::optional<Incident> IncidentFinder::wrong_clock(const core::Verdict& verdict
                     fmt::format("the clock of this host is {} that of the server: {}",
                                 offset_text(*offset), kAdvice)};
   }
+
   if (std::optional<Incident> early = early_success(verdict)) return early;
+
   const std::optional<ClockCheck::Peer>& peer = clocks_.peer();
   // Tolerates one more TTL, because a retried release makes a run appear up to that much later.
   const Seconds tolerance = kMaxClockOffset + whole_seconds(config_.lock.timing.ttl);
@@ -253,6 +270,7 @@ std::optional<Incident> IncidentFinder::wrong_clock(const core::Verdict& verdict
 std::optional<Incident> IncidentFinder::early_success(const core::Verdict& verdict) const {
   if (verdict.ending != core::Ending::already_done || !lease_.result()) return std::nullopt;
   const core::Start& success = *lease_.result();
+
   const std::optional<Seconds> theirs = store::details_of(success).clock_offset;
   const std::optional<Seconds> ours = clocks_.server_offset();
   const std::optional<ClockCheck::Peer>& peer = clocks_.peer();
@@ -262,10 +280,12 @@ std::optional<Incident> IncidentFinder::early_success(const core::Verdict& verdi
   } else if (peer && success.run.starts_with(peer->run.id)) {
     ahead = peer->offset;
   }
+
   // Report only if the clock was ahead and the start early: another time zone also starts early.
   const WallTime started = start_time(success) - ahead;
   if (ahead <= kMaxClockOffset || started >= occurrence_.details.due - kMaxClockOffset)
     return std::nullopt;
+
   return dropped(
       Kind::wrong_clock, "early", store::without_note(success.token),
       fmt::format("it was done too early, at {}, by a run {}, whose clock was {} that of "
@@ -280,6 +300,7 @@ std::optional<Incident> IncidentFinder::either_day(const core::Verdict& verdict)
   // several attempts are meant for the waiting hosts and do not indicate polling.
   const bool polls = occurrence_.may_poll && config_.lock.wait == Duration();
   if (!time || polls || !is_skipped(verdict)) return std::nullopt;
+
   const std::string& schedule = occurrence_.details.schedule;
   return Incident{
       {Kind::dialect, "dialect:" + hash_of(schedule), time->id, schedule},
@@ -295,12 +316,14 @@ std::optional<Incident> IncidentFinder::repeated_start(const core::Verdict& verd
   if (schedule.empty() || occurrence_.may_poll || !is_preempted(verdict)) return std::nullopt;
   // Ignores a run on a terminal, which was started by hand.
   if (::isatty(STDERR_FILENO) == 1) return std::nullopt;
+
   const std::string host = store::stored_host(os::host_name());
   const core::Starts starts = lease_.other_starts();
   const auto own = std::ranges::find_if(starts, [&host](const core::Start& start) {
     return store::parse_holder(start.token).value_or(store::Holder()).host == host;
   });
   if (own == starts.end()) return std::nullopt;
+
   return Incident{
       {Kind::repeated_start, "repeat:" + hash_of(schedule), occurrence_.id, schedule},
       fmt::format("repeated start skipped: this host already started {} at {}; unless this run is "
@@ -319,6 +342,7 @@ std::optional<Incident> IncidentFinder::eviction() const {
     return start.counts() && is_in_use(evicted->id, start);
   };
   if (!evicted || std::ranges::none_of(evicted->starts, in_use)) return std::nullopt;
+
   return Incident{
       {.cause = "eviction"},
       fmt::format("the record of the recent {} was deleted to make room, so it can run again; "

@@ -99,6 +99,7 @@ void LeaseLogger::on(const core::Released& released, TimePoint now) {
   if (!released.recorded) log_unrecorded();
   if (loss_logged_) return;
   if (released.free && granted_at_) log_server_warnings(now, true);
+
   if (released.loss) {
     log_.error(fmt::format("the lock was lost before COMMAND ended: {}{}",
                            lost_key_text(*released.loss, key_),
@@ -136,6 +137,7 @@ void LeaseLogger::on_survivors(const std::vector<pid_t>& pids) {
 
 void LeaseLogger::tick(TimePoint now) {
   if (holds_lease() && !loss_logged_) log_server_warnings(now, false);
+
   if (slow_release_at_ <= now && !run_.done()) {
     slow_release_at_ = TimePoint::never();
     log_.warning(
@@ -165,12 +167,14 @@ std::string LeaseLogger::loss_text(core::Loss why, TimePoint now) const {
 
 void LeaseLogger::log_lost(core::Loss why, TimePoint now) {
   if (std::exchange(loss_logged_, true)) return;
+
   const char* consequence = "stopping COMMAND";
   if (config_.lock.on_lost == config::OnLost::warn) {
     consequence = "COMMAND keeps running, and other hosts may start it (--on-lost warn)";
   } else if (why == core::Loss::expired) {
     consequence = "stopping COMMAND before another client can acquire the lock";
   }
+
   std::string text = fmt::format("lease lost: {}; {}", loss_text(why, now), consequence);
   const bool is_outage =
       why == core::Loss::expired && !suspended_ && !reasons_.of_renewal(now).empty();
@@ -178,6 +182,7 @@ void LeaseLogger::log_lost(core::Loss why, TimePoint now) {
     text += fmt::format("; with --ttl auto, this job survives an outage of {}",
                         format_duration(core::tolerated_outage(*config_.lock.auto_timing)));
   }
+
   log_or_defer(std::move(text));
 }
 

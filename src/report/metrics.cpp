@@ -75,6 +75,7 @@ std::string with_distinct_escapes(std::string_view text) {
       if (!rest.starts_with(escaped_byte(static_cast<char>(byte)))) break;
       bytes += static_cast<char>(byte);
     }
+
     // A literal such as `\x2d` in a systemd unit name is kept, because printable() never writes it.
     const bool is_ambiguous = !bytes.empty() && printable(bytes).starts_with('\\');
     const std::size_t length = bytes.empty() || is_ambiguous ? 1 : 4 * first_character(bytes).bytes;
@@ -110,6 +111,7 @@ std::string metrics_text(const config::LockConfig& lock, const RunRecord& record
                          const std::string& before) {
   std::string text;
   Values values = parse(before, text);
+
   const std::string label = metric_label("name", lock.name.get());
   const auto set = [&](std::string_view metric, std::string value) {
     values[fmt::format("{}{{{}}}", metric, label)] = std::move(value);
@@ -117,19 +119,23 @@ std::string metrics_text(const config::LockConfig& lock, const RunRecord& record
   const auto runs_with = [&](const char* result) -> std::string& {
     return values[fmt::format("redlock_run_runs_total{{{},outcome=\"{}\"}}", label, result)];
   };
+
   // Initialize all counters, because Prometheus detects no increase in a series that starts at 1.
   for (const char* const result : core::kResultNames) {
     std::string& runs = runs_with(result);
     if (runs.empty()) runs = "0";
   }
+
   std::string& runs = runs_with(core::result_name(verdict));
   std::uint64_t count = 0;
   std::from_chars(runs.data(), runs.data() + runs.size(), count);
   runs = std::to_string(count + 1);
+
   const std::string ended =
       fmt::format("{:.3f}", static_cast<double>(to_unix_ms(record.ended)) / 1e3);
   set("redlock_run_last_end_timestamp_seconds", ended);
   set("redlock_run_last_wait_seconds", seconds(record.waited));
+
   if (lock.occurrence.exists()) {
     const std::string series = fmt::format("{}{{{},", kOccurrenceInfo, label);
     std::erase_if(values, [&series](const auto& value) { return value.first.starts_with(series); });
@@ -137,6 +143,7 @@ std::string metrics_text(const config::LockConfig& lock, const RunRecord& record
                        backslash_escaped(printable_occurrence(lock.occurrence.id), kSpecialInLabel),
                        core::result_name(verdict))] = "1";
   }
+
   if (record.command) {
     set("redlock_run_last_duration_seconds", seconds(record.ran));
     set("redlock_run_last_exit_status", std::to_string(end.code));
@@ -144,14 +151,17 @@ std::string metrics_text(const config::LockConfig& lock, const RunRecord& record
     values.erase(fmt::format("redlock_run_last_least_left_seconds{{{}}}", label));
     if (record.min_remaining)
       set("redlock_run_last_least_left_seconds", seconds(*record.min_remaining));
+
     if (verdict.is_success()) set("redlock_run_last_success_timestamp_seconds", ended);
     // Export 0 if COMMAND has run here but never succeeded, so that an alert can detect that.
     values.try_emplace(fmt::format("redlock_run_last_success_timestamp_seconds{{{}}}", label), "0");
   }
+
   for (const Metric& metric : kMetrics) {
     const std::string begin = std::string(metric.name) + "{";
     const auto first = values.lower_bound(begin);
     if (first == values.end() || !first->first.starts_with(begin)) continue;
+
     text += fmt::format("# HELP {0} {1}\n# TYPE {0} {2}\n", metric.name, metric.help, metric.type);
     for (auto it = first; it != values.end() && it->first.starts_with(begin); ++it) {
       text += it->first + ' ' + it->second + '\n';

@@ -22,10 +22,12 @@ std::string holder_origin_text(const std::optional<store::Holder>& origin) {
 
 std::string shell_argument(std::string_view value, const char* placeholder) {
   if (value.starts_with('-') || printable_occurrence(value) != value) return placeholder;
+
   constexpr std::string_view kLiteral =
       "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789+,-./:@_";
   if (!value.empty() && value.find_first_not_of(kLiteral) == std::string_view::npos)
     return std::string(value);
+
   std::string quoted = "'";
   for (const char c : value) quoted += c == '\'' ? std::string(R"('\'')") : std::string(1, c);
   return quoted + '\'';
@@ -57,6 +59,7 @@ std::string ending_text(const core::Start& start) {
   if (start.state == core::Start::State::running) {
     return "recorded no result (it died or lost the lock)";
   }
+
   if (start.result == "failure") return fmt::format("exited with status {}", start.value);
   if (start.result == "killed") return "was terminated by " + os::signal_name(start.value);
   if (start.result == "max_run") return "exceeded --max-run";
@@ -92,6 +95,7 @@ std::string exhausted_text(const config::LockConfig& lock, const core::Starts& s
                         ending_text(last));
     if (last.state == core::Start::State::running) text += "; check whether its work was completed";
   }
+
   return fmt::format("{}; to retry, use --attempts {}, or first use {}", text,
                      starts.size() < core::kMaxStarts ? std::to_string(starts.size() + 1) : "inf",
                      forget_arguments(lock));
@@ -109,6 +113,7 @@ std::string start_json(const core::Start& start) {
   const std::optional<std::int64_t> value = start.value;
   const bool exited = start.result == "success" || start.result == "failure";
   const store::StartDetails details = store::details_of(start);
+
   JsonObject object;
   object.json("host", origin ? json_string(origin->host) : "null")
       .number("pid", origin ? std::optional(origin->pid) : std::nullopt)

@@ -74,10 +74,12 @@ Target open_target(const std::string& path, WriteMode mode, int parent) {
       errno = EACCES;
     }
     if (!file) return {};
+
     if (mode == WriteMode::shared && ::flock(file.get(), LOCK_EX | LOCK_NB) != 0) {
       if (!std::exchange(has_waited, true)) send_status(parent, kWaitingForLock);
       static_cast<void>(::flock(file.get(), LOCK_EX));
     }
+
     std::array<char, PATH_MAX> real{};
     struct stat opened{};
     struct stat named{};
@@ -94,6 +96,7 @@ Target open_target(const std::string& path, WriteMode mode, int parent) {
 bool copy_access_rights(const std::string& path, int copy) {
   struct stat file{};
   if (::lstat(path.c_str(), &file) != 0 || !S_ISREG(file.st_mode)) return true;
+
   const bool has_group = ::fchown(copy, static_cast<uid_t>(-1), file.st_gid) == 0;
   static_cast<void>(::fchmod(copy, file.st_mode & 0777));
   constexpr const char* kAcl = "system.posix_acl_access";
@@ -101,6 +104,7 @@ bool copy_access_rights(const std::string& path, int copy) {
   if (const ssize_t size = ::lgetxattr(path.c_str(), kAcl, acl.data(), acl.size()); size > 0)
     static_cast<void>(::fsetxattr(copy, kAcl, acl.data(), static_cast<std::size_t>(size), 0));
   static_cast<void>(::fchown(copy, file.st_uid, static_cast<gid_t>(-1)) == 0);
+
   return has_group || (file.st_mode & S_IRGRP) == 0 || (file.st_mode & S_IROTH) != 0;
 }
 
@@ -111,9 +115,11 @@ int write_and_rename(const std::string& path, std::string_view text) {
       "{}.redlock-run.{:08x}", path.substr(0, path.rfind('/') + 1), os::random_bits() & 0xffffffff);
   const UniqueFd out(::open(temporary.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666));
   if (!out) return errno;
+
   const bool keeps_group = copy_access_rights(path, out.get());
   if (keeps_group && write_all(out.get(), text) && ::rename(temporary.c_str(), path.c_str()) == 0)
     return 0;
+
   const int error = errno;
   ::unlink(temporary.c_str());
   // Overwrite in place if the group would lose access, or if the file is a bind mount (EBUSY).
@@ -126,13 +132,16 @@ int update(const std::string& path, WriteMode mode, const ContentBuilder& build_
   struct stat file{};
   if (::stat(path.c_str(), &file) == 0 && !S_ISREG(file.st_mode))
     return write_in_place(path, O_APPEND, build_content(""));
+
   // Skips open_target(), which creates an empty file, if there is nothing to lock or to follow.
   if (mode == WriteMode::exclusive && read_symlink(path).empty())
     return write_and_rename(path, build_content(""));
+
   // Create a shared file world-readable, for metrics collectors that run as other users.
   if (mode == WriteMode::shared) ::umask(022);
   const Target target = open_target(path, mode, parent);
   if (!target.file) return errno;
+
   if (mode == WriteMode::exclusive) return write_and_rename(target.path, build_content(""));
   const Result<std::string> before = read_small_file(target.path, kMaxSharedFileSize);
   return before.ok() ? write_and_rename(target.path, build_content(before.value())) : EFBIG;
@@ -145,12 +154,15 @@ std::optional<Error> replace_file(const std::string& path, WriteMode mode,
   const auto failure = [&path](const char* why) {
     return Error{fmt::format("cannot write {}: {}", printable(path), why)};
   };
+
   // Reject a path that a deleted working directory has left relative; it would resolve from "/".
   if (!path.starts_with('/'))
     return failure("the working directory has been deleted; use an absolute path");
+
   const std::optional<os::PipedChild> child = os::PipedChild::start(
       [&](int out) { send_status(out, update(path, mode, build_content, out)); });
   if (!child) return failure(std::strerror(errno));
+
   std::string statuses;
   const auto last_status = [&statuses] { return static_cast<unsigned char>(statuses.back()); };
   bool readable = wait_readable(child->pipe.get(), kWriteTimeout);
@@ -160,11 +172,13 @@ std::optional<Error> replace_file(const std::string& path, WriteMode mode,
     readable = wait_readable(child->pipe.get(), kFileLockTimeout);
     received = readable && child->read(statuses);
   }
+
   if (!readable) {
     child->kill();
     return failure(waits ? "timed out waiting for other writers"
                          : "the file system is not responding");
   }
+
   child->wait();
   if (!received) return failure("the writer process was killed");
   return last_status() == 0 ? std::nullopt : std::optional(failure(std::strerror(last_status())));

@@ -14,6 +14,7 @@ void write_report_files(const config::Config& config, const RunResult& result, L
     const store::Notice::Kind kind = incident.notice.kind;
     if (kind != store::Notice::Kind::other) record.skip_reason = store::name_of(kind);
   }
+
   const auto write = [&log](const std::string& path, WriteMode mode,
                             const ContentBuilder& build_content) {
     if (path.empty()) return;

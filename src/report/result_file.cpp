@@ -94,6 +94,7 @@ void Recorder::on_effect(const core::RunEffect& effect, TimePoint now) {
 /// Counts each renewal once, although the reply of every server can extend the lease a little.
 void Recorder::record_renewal(TimePoint valid_until, TimePoint now) {
   if (valid_until - valid_until_ < run_.lease().config().timing.renew_interval / 2) return;
+
   ++record_.renewals;
   const Duration left = valid_until_ - now;
   record_.min_remaining = std::min(record_.min_remaining.value_or(left), left);
@@ -107,6 +108,7 @@ RunRecord Recorder::record(TimePoint now) const {
   if (granted_) record.held = now - *granted_;
   if (!granted_) record.unfinished_run = run_.lease().unfinished_run();
   record.other_starts = run_.lease().other_starts();
+
   for (std::size_t i = 0; i < urls_.size(); ++i) {
     const core::ServerReport& report = run_.lease().report(ServerIndex(i));
     // Name the servers without their database, because other programs compare these names.
@@ -129,6 +131,7 @@ std::string result_text(const config::LockConfig& lock, const RunRecord& record,
       .number("held_ms", record.held.ms())
       .json("command", record.command ? command_json(*record.command, record.ran) : "null")
       .number("fencing_token", fence == 0 ? std::nullopt : std::optional(fence));
+
   if (record.slot > 0) object.number("slot", record.slot);
   if (lock.occurrence.exists()) {
     object.text("occurrence", lock.occurrence.id)
@@ -138,6 +141,7 @@ std::string result_text(const config::LockConfig& lock, const RunRecord& record,
   if (!record.skip_reason.empty()) object.text("skip_reason", record.skip_reason);
   if (verdict.forwarded_signal != 0) object.number("forwarded_signal", verdict.forwarded_signal);
   if (record.unfinished_run) object.json("unfinished_run", past_run_json(*record.unfinished_run));
+
   object.number("renewals", record.renewals)
       .number("least_left_ms",
               record.min_remaining ? std::optional(record.min_remaining->ms()) : std::nullopt)

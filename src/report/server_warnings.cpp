@@ -56,6 +56,7 @@ std::string ServerWarnings::unavailable_warning(TimePoint now, bool last) const 
     const core::ServerReport& report = lease_.report(ServerIndex(i));
     const bool overdue = is_overdue(report, now);
     due = due || overdue;
+
     // Include known errors before their timeout, because the warning is logged only once.
     const bool fails =
         !report.duplicate_of && !report.awaiting_since.is_never() && !report.reason.empty();
@@ -64,6 +65,7 @@ std::string ServerWarnings::unavailable_warning(TimePoint now, bool last) const 
     all.push_back(names_[i] + ": " + (reason.empty() ? "no reply" : reason));
   }
   if (!due || all.empty()) return {};
+
   const bool enough = names_.size() - all.size() >= core::quorum_of(names_.size());
   return fmt::format(
       "{} of {} servers {} unavailable: {}; {}", all.size(), names_.size(),
@@ -91,6 +93,7 @@ std::string ServerWarnings::uptime_warning() const {
     if (lease_.report(ServerIndex(i)).uptime_hidden) hidden.push_back(names_[i]);
   }
   if (hidden.empty()) return {};
+
   return fmt::format(
       "INFO is denied by {}: --min-uptime and duplicate server detection are disabled there; add "
       "+info to the ACL",
@@ -104,6 +107,7 @@ std::vector<std::string> ServerWarnings::due(TimePoint now, bool last) {
     reported = true;
     lines.push_back(std::move(text));
   };
+
   if (last || all_replied(now)) add_once(uptime_reported_, uptime_warning());
   if (names_.size() == 1) return lines;
   add_once(duplicate_reported_, duplicate_warning());
@@ -114,6 +118,7 @@ std::vector<std::string> ServerWarnings::due(TimePoint now, bool last) {
 TimePoint ServerWarnings::wakeup() const {
   TimePoint when = TimePoint::never();
   if (unavailable_reported_ || names_.size() == 1) return when;
+
   for (std::size_t i = 0; i < names_.size(); ++i) {
     const core::ServerReport& report = lease_.report(ServerIndex(i));
     if (report.duplicate_of) continue;
@@ -129,6 +134,7 @@ std::string FailureReasons::of_server(std::size_t server, bool include_held, Tim
     return fmt::format("it is the same server as {}; list each server once",
                        servers_[report.duplicate_of->get()]);
   }
+
   const core::Timing& timing = lease_.config().timing;
   if (report.reply_code == core::ReplyCode::granted && report.round_trip > timing.renew_interval) {
     return too_slow(report);
@@ -137,12 +143,14 @@ std::string FailureReasons::of_server(std::size_t server, bool include_held, Tim
   if (report.reply_code == core::ReplyCode::held)
     return !include_held ? "" : report.holder.is_pause ? "paused" : "held by another client";
   if (!report.reason.empty()) return strip_trailing_period(report.reason);
+
   // If this attempt has only just started, the error of the previous one is more informative.
   const Duration waited = now - report.awaiting_since;
   if (waited < timing.node_timeout && !report.previous_reason.empty()) {
     return strip_trailing_period(report.previous_reason);
   }
   if (!report.overdue && waited < timing.node_timeout) return {};
+
   if (std::string pending = pending_(server); !pending.empty()) return pending;
   if (timing.strict_node_timeout) {
     return fmt::format("no reply within {}", format_duration(timing.node_timeout));
@@ -157,11 +165,13 @@ std::string FailureReasons::of_servers(bool include_held, TimePoint now) const {
   for (std::size_t i = 0; i < servers_.size(); ++i) {
     const std::string reason = of_server(i, include_held, now);
     if (!reason.empty()) all.push_back(servers_[i] + ": " + reason);
+
     const bool awaits_reply = !lease_.report(ServerIndex(i)).awaiting_since.is_never();
     if (!reason.empty() || !awaits_reply) continue;
     const std::string pending = pending_(i);
     open.push_back(servers_[i] + ": " + (pending.empty() ? "no reply yet" : pending));
   }
+
   // List servers with pending requests only if the other failures do not explain the result.
   const std::size_t enough = servers_.size() - core::quorum_of(servers_.size()) + 1;
   if (include_held ? all.size() < enough : all.empty())

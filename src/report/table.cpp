@@ -17,10 +17,12 @@ namespace redlock::report {
 std::size_t display_width(std::string_view text) {
   if (std::ranges::all_of(text, [](char c) { return static_cast<unsigned char>(c) < 0x80; }))
     return text.size();
+
   // Measure in C.UTF-8, not the user's locale, because the text is always UTF-8.
   static locale_t utf8 = ::newlocale(LC_CTYPE_MASK, "C.UTF-8", nullptr);
   locale_t previous = ::uselocale(utf8);
   std::size_t columns = 0;
+
   while (!text.empty()) {
     const Utf8Character character = first_character(text);
     const int width = ::wcwidth(static_cast<wchar_t>(character.code_point));
@@ -38,6 +40,7 @@ std::string format_table(const std::vector<std::vector<std::string>>& rows, std:
     for (std::size_t i = 0; i < row.size(); ++i)
       widths[i] = std::max(widths[i], display_width(row[i]));
   }
+
   std::string text;
   for (const auto& row : rows) {
     std::string line(indent, ' ');
@@ -61,6 +64,7 @@ std::string wrap(std::string_view first, std::string_view text) {
     const std::size_t indent = margin + (is_step ? 3 : 0);
     std::size_t column = margin;
     if (paragraph.starts_with(' ')) lines += std::exchange(paragraph, {});
+
     while (!paragraph.empty()) {
       const std::string_view word = take_field(paragraph, " ");
       const bool begins = column == margin;
@@ -74,6 +78,7 @@ std::string wrap(std::string_view first, std::string_view text) {
       lines += word;
       column += display_width(word);
     }
+
     if (!text.empty()) lines += '\n' + std::string(margin, ' ');
   }
   return lines + '\n';

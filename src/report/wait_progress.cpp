@@ -32,6 +32,7 @@ WaitProgress::WaitProgress(const config::Config& config, Log& log)
 void WaitProgress::start(TimePoint now) {
   // Progress is shown with -w, and otherwise only to a person at a terminal.
   if (!waits_for_lock_ && ::isatty(STDERR_FILENO) != 1) return;
+
   // Log the first line after 1 s in CI, and without -w (which shows progress only on a terminal).
   // Otherwise wait 30 s, or cron would mail every short wait. A status line is updated every 1 s.
   const bool early = in_ci_ || !waits_for_lock_;
