@@ -100,8 +100,8 @@ job::Answer report_removal(const job::Lock& lock, const std::list<BreakQuery>& q
   const std::string holder = lock.slot > 0 ? "the holder of " + printable(lock.name) : "the holder";
 
   if (std::ranges::count_if(queries, has_changed) >= blocking) {
-    log.error(std::ranges::find_if(queries, has_changed)->server + ": " + holder +
-              " has changed; the lock was not broken");
+    const auto first = std::ranges::find_if(queries, has_changed);
+    log.error(first->server + ": " + holder + " has changed; the lock was not broken");
     return job::Answer::no;
   }
 
@@ -111,8 +111,8 @@ job::Answer report_removal(const job::Lock& lock, const std::list<BreakQuery>& q
                   " has changed on this server, which keeps its key");
   }
 
-  return std::ranges::count_if(queries, may_have_key) < blocking ? job::Answer::yes
-                                                                 : job::Answer::unknown;
+  const bool is_removed = std::ranges::count_if(queries, may_have_key) < blocking;
+  return is_removed ? job::Answer::yes : job::Answer::unknown;
 }
 
 /// Deletes the job's `locks`, and returns the exit status.
@@ -144,13 +144,16 @@ int remove_locks(const config::Config& config, client::BatchClient& client, cons
   return code;
 }
 
+bool is_comparable(const std::string& value) {
+  return !value.empty() && value.size() < store::kMaxHolderBytes;
+}
+
 int break_if_confirmed(const config::Config& config, client::BatchClient& client,
                        const job::Job& job, Log& log) {
   bool may_be_running = false;
   for (const job::Lock& lock : job.locks) {
     // Refuses a value that is not a string or was truncated, because the script must compare it.
-    const std::size_t size = lock.holder ? lock.holder->holder.size() : 1;
-    if (size == 0 || size >= store::kMaxHolderBytes) {
+    if (lock.holder && !is_comparable(lock.holder->holder)) {
       log.error("the key does not hold a lock: inspect it, and delete it with redis-cli");
       return config::kExitHeld;
     }
@@ -173,7 +176,8 @@ int break_lock(const config::Config& config, client::BatchClient& client, Log& l
 
   if (!config.output.json) inspect::print(inspect::status_text(job));
   const bool exists = std::ranges::any_of(job.locks, has_holder);
-  int code = exists ? break_if_confirmed(config, client, job, log) : 0;
+  int code = 0;
+  if (exists) code = break_if_confirmed(config, client, job, log);
 
   const auto report_remaining = [&](const char* message) {
     log.write(exists ? LogLevel::warning : LogLevel::error, message);

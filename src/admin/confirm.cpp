@@ -26,7 +26,8 @@ int confirm(const config::Config& config, const std::string& action, const std::
   if (std::fgets(line.data(), line.size(), stdin) == nullptr) return config::kExitHeld;
   std::string_view text = line.data();
   const std::string_view answer = take_field(text, "\n");
-  return answer == "y" || answer == "Y" || answer == "yes" ? 0 : config::kExitHeld;
+  const bool is_confirmed = answer == "y" || answer == "Y" || answer == "yes";
+  return is_confirmed ? 0 : config::kExitHeld;
 }
 
 }  // namespace redlock::admin

@@ -87,8 +87,9 @@ int check_forgettable(const job::Job& job, Log& log) {
 
   const bool is_retained = std::ranges::any_of(locks, &job::Lock::is_taken);
   if (job.lock().has_queue() && (job.pause || is_retained)) {
-    log.error(std::string("runs are waiting and would start without the ") +
-              (job.pause ? "pause" : "cooldown") + ", so nothing was deleted; stop them first");
+    const std::string obstacle = job.pause ? "pause" : "cooldown";
+    log.error("runs are waiting and would start without the " + obstacle +
+              ", so nothing was deleted; stop them first");
     return config::kExitHeld;
   }
   return 0;
@@ -133,8 +134,9 @@ int forget_job(const config::Config& config, client::BatchClient& client, Log& l
   if (code == 0) {
     const auto updates = client.query<ForgetUpdate>(client::Scope::update, config, job);
     code = report_forget_errors(updates, log);
-    forgotten = code == 0 && (!runs.empty() || job.pause ||
-                              std::ranges::any_of(updates, &ForgetUpdate::had_record));
+    const bool had_data =
+        !runs.empty() || job.pause || std::ranges::any_of(updates, &ForgetUpdate::had_record);
+    forgotten = code == 0 && had_data;
   }
 
   if (forgotten && !runs.empty() && runs.front().state == store::RunState::broken)

@@ -48,7 +48,9 @@ class StartsReader : public client::Pipeline {
       if (failure && denied) failure->reason += "; see PERMISSIONS in redlock-run-servers(7)";
 
       const auto found = std::ranges::find(record.occurrences, id, &store::StoredOccurrence::id);
-      if (found != record.occurrences.end()) (is_archive ? archived : recorded) = found->starts;
+      if (found == record.occurrences.end()) return;
+      core::Starts& starts = is_archive ? archived : recorded;
+      starts = found->starts;
     });
   }
 };
@@ -70,9 +72,10 @@ struct ForgetTarget {
   }
   /// Whether the lock key on `server` is held or retained by the run of one of `starts`.
   bool owns(const job::Lock::Server& server) const {
-    return server.has_key() && std::ranges::any_of(starts, [&server](const core::Start& start) {
-             return server.status->holder.starts_with(start.run + '.');
-           });
+    if (!server.has_key()) return false;
+    return std::ranges::any_of(starts, [&server](const core::Start& start) {
+      return server.status->holder.starts_with(start.run + '.');
+    });
   }
   bool has_lock() const {
     return std::ranges::any_of(job.lock().servers,
@@ -136,14 +139,13 @@ class CancelUpdate : public WritePipeline {
       text += '\t' + store::format_start(start);
     }
 
-    update(
-        redis::eval_command(store::scripts::kCancelStarts, {key},
-                            {store::encode_occurrence(config().lock.occurrence.id), text}),
-        [this, key](store::scripts::Code code) {
-          if (code != store::scripts::Code::ok)
-            failure = redis::failed(store::invalid_record_text(key));
-        },
-        is_archive ? Access::optional : Access::required);
+    const std::string id = store::encode_occurrence(config().lock.occurrence.id);
+    const auto on_code = [this, key](store::scripts::Code code) {
+      if (code != store::scripts::Code::ok)
+        failure = redis::failed(store::invalid_record_text(key));
+    };
+    const Access access = is_archive ? Access::optional : Access::required;
+    update(redis::eval_command(store::scripts::kCancelStarts, {key}, {id, text}), on_code, access);
   }
 
   const core::Starts& starts_;
@@ -229,10 +231,10 @@ int forget_occurrence(const config::Config& config, client::BatchClient& client,
   int code = check_cancellable(config, stored, log);
   if (code == 0 && !stored.starts.empty()) {
     warn_about_broken_start(stored, log);
-    code = confirm(config, "forget the occurrence",
-                   fmt::format("Forget the attempts of {}{}? It can then run again.", name,
-                               stored.has_lock() ? " and end its cooldown" : ""),
-                   log);
+    const char* const cooldown = stored.has_lock() ? " and end its cooldown" : "";
+    const std::string question =
+        fmt::format("Forget the attempts of {}{}? It can then run again.", name, cooldown);
+    code = confirm(config, "forget the occurrence", question, log);
     if (code == 0 && !config.inspect.assume_yes) {
       // Reads again, because a run may have started during the prompt.
       stored = read_stored_occurrence(config, client);
@@ -251,8 +253,9 @@ int forget_occurrence(const config::Config& config, client::BatchClient& client,
     object.text("occurrence", config.lock.occurrence.id).flag("forgotten", forgotten);
     inspect::print_json(object);
   } else if (code == 0) {
-    inspect::print_line(stored.job.name, name + (forgotten ? " forgotten; it can run again"
-                                                           : " can already run again"));
+    const char* const result =
+        forgotten ? " forgotten; it can run again" : " can already run again";
+    inspect::print_line(stored.job.name, name + result);
   }
 
   if (code != 0) return code;

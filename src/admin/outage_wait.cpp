@@ -31,12 +31,14 @@ bool OutageWait::before_reading_again(const job::Problems& problems) {
   const bool is_enough = config_.inspect.waits_for_all
                              ? outages.empty()
                              : job::has_quorum(outages, config_.servers.urls.size());
-  return !is_enough && sleep();
+  if (is_enough) return false;
+  return sleep();
 }
 
 bool OutageWait::before_voting_again(const std::vector<client::NoticeVote>& votes) {
-  return config_.inspect.waits_for_all &&
-         std::ranges::any_of(votes, &client::NoticeVote::has_outage) && sleep();
+  if (!config_.inspect.waits_for_all) return false;
+  if (std::ranges::none_of(votes, &client::NoticeVote::has_outage)) return false;
+  return sleep();
 }
 
 /// Returns false if the deadline has passed. The last try starts at the deadline.
@@ -44,8 +46,8 @@ bool OutageWait::sleep() {
   const TimePoint now = os::boot_now();
   if (now >= deadline_) return false;
 
-  const Duration delay =
-      std::min(std::clamp((now - started_) / 4, kMinRetryDelay, kMaxRetryDelay), deadline_ - now);
+  const Duration full_delay = std::clamp((now - started_) / 4, kMinRetryDelay, kMaxRetryDelay);
+  const Duration delay = std::min(full_delay, deadline_ - now);
   std::this_thread::sleep_for(std::chrono::nanoseconds(delay.ns()));
   set_timeout(deadline_ - now - delay);
   return true;
@@ -55,8 +57,8 @@ bool OutageWait::sleep() {
 /// or a new master. The last one still gets enough time for a healthy server.
 void OutageWait::set_timeout(Duration remaining) {
   const core::Timing& timing = config_.lock.timing;
-  const Duration timeout =
-      std::max(std::min(remaining, core::kDefaultConnectTimeout), timing.initial_connect_limit());
+  Duration timeout = std::min(remaining, core::kDefaultConnectTimeout);
+  timeout = std::max(timeout, timing.initial_connect_limit());
   client_.renew_timeout(std::min(timeout, timing.connect_timeout));
 }
 

@@ -149,7 +149,8 @@ int change_pause(const config::Config& config, client::BatchClient& client, Log&
   }
 
   const std::optional<std::string> name = escaped_name(operand);
-  if (!name || (change.resumes && !literal.pause_spread.with.empty())) {
+  const bool resumes_literal = change.resumes && !literal.pause_spread.with.empty();
+  if (!name || resumes_literal) {
     resolved.inspect.glob = change.glob = operand;
     return change_matching_pauses(resolved, client, literal, change, log);
   }

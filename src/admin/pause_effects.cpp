@@ -47,12 +47,12 @@ void report_removed_pauses(const PauseChange& change, const std::vector<PauseTar
   for (const auto& [origin, removed] : by_origin) {
     const store::GlobPause& pause = *removed.pause;
     const char* const replaces = pause.remaining > change.remaining ? "shortens" : "replaces";
-    log.write(
-        is_intended(change, pause) ? LogLevel::warning : LogLevel::error,
-        fmt::format("this {} an earlier pause{}{}: {}", change.resumes ? "ends" : replaces,
-                    pause.glob.empty() ? "" : fmt::format(", set with '{}'", printable(pause.glob)),
-                    change.glob.empty() ? "" : ", for " + jobs_text(removed.names, targets.size()),
-                    report::pause_text(pause)));
+    std::string text = fmt::format("this {} an earlier pause", change.resumes ? "ends" : replaces);
+    if (!pause.glob.empty()) text += fmt::format(", set with '{}'", printable(pause.glob));
+    if (!change.glob.empty()) text += ", for " + jobs_text(removed.names, targets.size());
+    text += ": " + report::pause_text(pause);
+
+    log.write(is_intended(change, pause) ? LogLevel::warning : LogLevel::error, text);
   }
 }
 
@@ -70,12 +70,13 @@ void report_side_effects(const PauseChange& change, const std::vector<PauseTarge
   for (std::size_t i = 0; i < targets.size(); ++i) {
     const std::optional<job::MissedTimes>& skipped = targets[i].skipped;
     if (!skipped || !results[i].is_confirmed || results[i].pause) continue;
+
+    const std::string label = change.glob.empty() ? "" : printable(targets[i].name) + ": ";
+    const std::string text = fmt::format(
+        "{}{}; next run {}; to run it now, start its command line by hand, without --max-delay",
+        label, inspect::gap_text(*skipped), report::local_time(skipped->next));
     const bool runs_soon = skipped->next <= change.origin.since + kRunsAgainSoon;
-    log.write(runs_soon ? LogLevel::warning : LogLevel::error,
-              fmt::format("{}{}; next run {}; to run it now, start its command line by hand, "
-                          "without --max-delay",
-                          change.glob.empty() ? "" : printable(targets[i].name) + ": ",
-                          inspect::gap_text(*skipped), report::local_time(skipped->next)));
+    log.write(runs_soon ? LogLevel::warning : LogLevel::error, text);
   }
 }
 

@@ -23,7 +23,9 @@ constexpr job::ReadPlan kPausePlan{.history = job::ReadPlan::History::optional, 
 bool is_pausable(const job::Job& job) {
   if (job.is_slot) return false;
   if (has_ever_run(job) || !job.pause_spread.with.empty()) return true;
-  return (!job.history.is_complete || job.record_problem) && !store::split_slot(job.key);
+
+  const bool is_unreadable = !job.history.is_complete || job.record_problem;
+  return is_unreadable && !store::split_slot(job.key);
 }
 
 struct PauseSelection {
@@ -44,8 +46,8 @@ PauseSelection select_jobs(const config::Config& config, client::BatchClient& cl
 
   // --resume also ends a pause that version 1.0.0 has stored with the glob as its name.
   if (change.resumes && !literal.pause_spread.with.empty()) {
-    targets.emplace(std::ranges::lower_bound(targets, literal.name, {}, &PauseTarget::name), config,
-                    literal, change);
+    const auto position = std::ranges::lower_bound(targets, literal.name, {}, &PauseTarget::name);
+    targets.emplace(position, config, literal, change);
   }
 
   // Marks the listing incomplete if a job named like the glob was unreadable but not denied.
@@ -69,8 +71,8 @@ std::string pause_result_text(const config::Config& config, const PauseResult& r
   std::string text = report::pause_text(*result.pause);
   if (has_taken_effect(config, result)) return text;
   const std::string& glob = result.pause->glob;
-  return fmt::format("the pause set {} remains: {}",
-                     glob.empty() ? "by name" : fmt::format("with '{}'", printable(glob)), text);
+  const std::string how = glob.empty() ? "by name" : fmt::format("with '{}'", printable(glob));
+  return fmt::format("the pause set {} remains: {}", how, text);
 }
 
 std::string pause_result_json(const config::Config& config, const PauseTarget& target,
@@ -133,8 +135,9 @@ int report_pause_failures(const config::Config& config, const PauseSelection& se
     if (!results[i].is_confirmed) unconfirmed.push_back(selection.targets[i].name);
   }
 
-  const int code = job::report_problems(listing.problems, config.servers.urls.size(),
-                                        listing.is_complete && unconfirmed.empty(), log);
+  const bool succeeded = listing.is_complete && unconfirmed.empty();
+  const int code =
+      job::report_problems(listing.problems, config.servers.urls.size(), succeeded, log);
 
   const char* const consequence =
       config.action == config::Action::resume
@@ -168,8 +171,9 @@ int change_matching_pauses(const config::Config& config, client::BatchClient& cl
 
   const bool has_output = print_pause_results(config, targets, results, log);
   report_side_effects(change, targets, results, log);
-  if (!change.resumes && log.is_enabled(LogLevel::warning) &&
-      std::ranges::any_of(results, &PauseResult::is_confirmed))
+  const bool has_paused_any =
+      !change.resumes && std::ranges::any_of(results, &PauseResult::is_confirmed);
+  if (has_paused_any && log.is_enabled(LogLevel::warning))
     warn_about_running_jobs(config, client, log);
 
   if (const int code = report_pause_failures(config, selection, results, log); code != 0)

@@ -57,8 +57,10 @@ std::vector<redis::Command> PauseTarget::mark_commands(WallTimeMs now, Duration 
   updated.periods.back().end = end;
   if (updated.periods.size() > kMaxPeriods) updated.periods.erase(updated.periods.begin());
 
-  if (!acknowledgement)
-    return {store::pause_log_command(key, updated, missed ? *missed - Seconds(1) : end)};
+  if (!acknowledgement) {
+    const WallTime excused_until = missed ? *missed - Seconds(1) : end;
+    return {store::pause_log_command(key, updated, excused_until)};
+  }
   return {store::pause_log_command(key, updated, end),
           store::acknowledge_command(key, *acknowledgement)};
 }

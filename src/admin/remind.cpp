@@ -29,8 +29,8 @@ constexpr Seconds kStartJitter{30};
 /// so each has its own state.
 std::string check_id(const config::Config& config) {
   const config::InspectConfig& check = config.inspect;
-  return fmt::format("{} {} {} {} {}", check.overdue.has_value(),
-                     (check.overdue ? *check.overdue : *check.within).ms(), check.remind->ms(),
+  const Duration limit = check.overdue ? *check.overdue : *check.within;
+  return fmt::format("{} {} {} {} {}", check.overdue.has_value(), limit.ms(), check.remind->ms(),
                      check.glob, config.lock.name.get());
 }
 
@@ -55,11 +55,11 @@ std::vector<client::NoticeVote> vote(const config::Config& config, client::Batch
   std::vector<store::NoticeRequest> requests;
   for (const inspect::Alert* const alert : alerts) {
     const std::uint64_t cause = store::stable_hash(check + ' ' + alert->topic);
-    requests.push_back(
-        {.key = alert->job.value_or(check_key(config)),
-         .notice = {.cause = fmt::format("remind:{:016x}", cause), .time = now},
-         .candidate = {now + (alert->topic == inspect::kFirstCheck ? kForever : quiet), run},
-         .since = alert->since.value_or(kEpoch)});
+    const Seconds period = alert->topic == inspect::kFirstCheck ? kForever : quiet;
+    requests.push_back({.key = alert->job.value_or(check_key(config)),
+                        .notice = {.cause = fmt::format("remind:{:016x}", cause), .time = now},
+                        .candidate = {now + period, run},
+                        .since = alert->since.value_or(kEpoch)});
   }
 
   const auto send = [&] {
@@ -91,8 +91,8 @@ void store_first_check(const config::Config& config, client::BatchClient& client
 
   if (first->is_repeat) alerts.erase(first);
   for (const auto& [index, error] : result.errors) {
-    if (failing.insert(index).second)
-      alerts.push_back(inspect::server_alert(config.servers.urls[index], error));
+    const bool is_new = failing.insert(index).second;
+    if (is_new) alerts.push_back(inspect::server_alert(config.servers.urls[index], error));
   }
 }
 

@@ -41,19 +41,30 @@ class HistoryOutput {
 
     if (metrics_ && !check_schedule_for_export(job)) return false;
     // Accepts an unknown pause in a check: --within does not use it, and --overdue reports it.
-    return job.history.is_complete && ((check_ && !metrics_) || !job.is_pause_unknown);
+    const bool accepts_unknown_pause = check_ && !metrics_;
+    return job.history.is_complete && (accepts_unknown_pause || !job.is_pause_unknown);
   }
 
   /// Returns the exit status.
   int finish(job::Problems problems, bool is_complete, const AlertFilter& filter) {
     for (const std::function<void()>& step : deferred_) step();
     if (config_.output.json && is_listing()) array_.finish();
-    print(columns_ ? overview_.text(*columns_, report::use_colours()) : table_.take_text());
+    if (columns_) {
+      print(overview_.text(*columns_, report::use_colours()));
+    } else {
+      print(table_.take_text());
+    }
 
     problems.insert(problems.end(), record_problems_.begin(), record_problems_.end());
-    const int code = check_ ? check_->finish(problems, is_complete, filter, log_)
-                            : report_result(config_, problems, is_complete, log_);
-    const int export_code = metrics_ ? metrics_->finish(problems, is_complete, log_) : 0;
+    int code = 0;
+    if (check_) {
+      code = check_->finish(problems, is_complete, filter, log_);
+    } else {
+      code = report_result(config_, problems, is_complete, log_);
+    }
+
+    int export_code = 0;
+    if (metrics_) export_code = metrics_->finish(problems, is_complete, log_);
 
     if (code != 0) return code;
     if (!check_ && !has_runs_ && !config_.output.json) {
@@ -84,7 +95,11 @@ class HistoryOutput {
     if (check_ || metrics_) return;
 
     if (!is_listing()) return print(runs_text(job));
-    columns_ ? overview_.add(job) : table_.add(job);
+    if (columns_) {
+      overview_.add(job);
+    } else {
+      table_.add(job);
+    }
 
     if (!job.schedule) return;
     for (const std::string& text : {job.schedule->problem, alternation_text(job)}) {
@@ -152,8 +167,8 @@ int show_history(const config::Config& config, client::BatchClient& client, Log&
   for (;;) {
     HistoryOutput output(config, log);
     const job::ListingResult read = read_jobs(config, client, log, output);
-    if (!reminder.should_read_again || !reminder.should_read_again(read.problems))
-      return output.finish(read.problems, read.is_complete, reminder.filter);
+    if (reminder.should_read_again && reminder.should_read_again(read.problems)) continue;
+    return output.finish(read.problems, read.is_complete, reminder.filter);
   }
 }
 

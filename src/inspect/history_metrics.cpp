@@ -44,7 +44,11 @@ std::string_view glob_label_of(std::string_view line) {
   // Reads the labels one by one, because a value may itself contain "glob=".
   while (line.find('"') != std::string_view::npos) {
     std::size_t end = line.find('"') + 1;
-    while (end < line.size() && line[end] != '"') end += line[end] == '\\' ? 2U : 1U;
+    while (end < line.size() && line[end] != '"') {
+      if (line[end] == '\\') ++end;
+      ++end;
+    }
+
     if (line.starts_with("glob=")) return line.substr(0, end + 1);
     line.remove_prefix(std::min(end + 2, line.size()));  // the quote and the comma
   }
@@ -117,10 +121,11 @@ std::string HistoryMetrics::text(std::string_view before, WallTime now, bool is_
       !is_complete && std::ranges::any_of(split_words(before, "\n"), is_own_export);
 
   Series series = is_complete ? series_ : Series{{kServerMetric, series_.at(kServerMetric)}};
-  const std::string labels = glob_label_.empty() ? "" : '{' + glob_label_ + '}';
-  if (!keeps_jobs)
-    series[kExportMetric] =
-        fmt::format("{}{} {}\n", kExportMetric, labels, is_complete ? to_unix(now) : 0);
+  if (!keeps_jobs) {
+    const std::string labels = glob_label_.empty() ? "" : '{' + glob_label_ + '}';
+    const std::int64_t export_time = is_complete ? to_unix(now) : 0;
+    series[kExportMetric] = fmt::format("{}{} {}\n", kExportMetric, labels, export_time);
+  }
 
   std::string text;
   for (const std::string_view line : split_words(before, "\n")) {

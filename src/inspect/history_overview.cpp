@@ -101,9 +101,15 @@ std::string Overview::text(std::size_t columns, bool is_coloured) const {
     for (std::size_t i = 0; i < kHost; ++i) {
       const std::string& cell = row.cells[i];
       const std::size_t width = report::display_width(cell);
-      text += i == kState && severity ? report::colourize(cell, *severity, is_coloured) : cell;
-      if (width > widths.at(i)) text += '\n';
-      text.append(widths.at(i) + kGap - (width > widths.at(i) ? 0 : width), ' ');
+      const bool shows_severity = i == kState && severity;
+      text += shows_severity ? report::colourize(cell, *severity, is_coloured) : cell;
+
+      if (width > widths.at(i)) {
+        text += '\n';
+        text.append(widths.at(i) + kGap, ' ');
+      } else {
+        text.append(widths.at(i) + kGap - width, ' ');
+      }
     }
     text += shortened_host(row.cells[kHost], room - widths[kName]) + '\n';
   };

@@ -72,7 +72,8 @@ std::string runs_text(const job::Job& job) {
 
   for (const std::string& line : schedule_lines(job, store::kMaxHistoryEntries))
     text += line + '\n';
-  return job.pause ? text + report::pause_text(*job.pause) + '\n' : text;
+  if (job.pause) text += report::pause_text(*job.pause) + '\n';
+  return text;
 }
 
 void JobTable::add(const job::Job& job) {

@@ -37,7 +37,9 @@ std::string server_json(const job::Job& job, const job::Lock::Server& server) {
   one.text("server", server.name);
   if (!server.status) return one.text("state", "unknown").text("problem", server.error).done();
   if (!server.has_key()) return one.text("state", server.status->pause ? "paused" : "free").done();
-  add_holder(one.text("state", "held"), job, *server.status);
+
+  one.text("state", "held");
+  add_holder(one, job, *server.status);
   return one.done();
 }
 
@@ -79,14 +81,14 @@ JsonObject job_json(const std::string& name, const LockKey& key) {
 JsonObject lock_json(const job::Job& job, const job::Lock& lock) {
   static constexpr const char* kStates[] = {"free", "held", "split", "unknown"};
   JsonObject object = job_json(lock.name, lock.key);
-  object.text("state",
-              job.is_only_paused(lock) ? "paused" : kStates[static_cast<std::size_t>(lock.state)]);
+  const char* const state = kStates[static_cast<std::size_t>(lock.state)];
+  object.text("state", job.is_only_paused(lock) ? "paused" : state);
+
   if (lock.holder) {
-    add_holder(object, job, *lock.holder);
-    object
-        .json("fencing_token",
-              lock.holder->has_valid_counter ? std::to_string(lock.holder->fence) : "null")
-        .number("waiting", lock.holder->waiting);
+    const store::LockStatus& status = *lock.holder;
+    add_holder(object, job, status);
+    object.json("fencing_token", status.has_valid_counter ? std::to_string(status.fence) : "null")
+        .number("waiting", status.waiting);
   }
   return object.number("servers_agreeing", static_cast<std::int64_t>(lock.agreeing));
 }
@@ -168,8 +170,10 @@ void add_job_state(JsonObject& object, const job::Job& job, Duration tolerance) 
 void add_missed_times(JsonObject& object, const job::Job& job, Duration tolerance) {
   std::vector<job::MissedTimes> missed;
   std::vector<job::MissedTimes> paused;
-  for (const job::MissedTimes& gap : job::missed_times(job, tolerance))
-    (gap.is_paused ? paused : missed).push_back(gap);
+  for (const job::MissedTimes& gap : job::missed_times(job, tolerance)) {
+    std::vector<job::MissedTimes>& gaps = gap.is_paused ? paused : missed;
+    gaps.push_back(gap);
+  }
 
   if (!missed.empty()) object.json("missed", json_array(missed, gap_json));
   if (!paused.empty()) object.json("skipped_by_pause", json_array(paused, gap_json));

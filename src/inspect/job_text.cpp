@@ -49,24 +49,25 @@ std::string details_text(const job::Job& job, const store::LockStatus& status) {
 std::string servers_text(const job::Job& job, const job::Lock& lock) {
   std::vector<std::vector<std::string>> rows{{"SERVER", "STATE"}};
   for (const job::Lock::Server& server : lock.servers) {
-    rows.push_back(
-        {server.name, server.status ? key_text(job, lock, *server.status) : server.error});
+    const std::string state = server.status ? key_text(job, lock, *server.status) : server.error;
+    rows.push_back({server.name, state});
   }
   return report::format_table(rows, 2);
 }
 
 std::string slots_text(const job::Job& job, const std::vector<const job::Lock*>& slots) {
-  const auto taken = std::ranges::count_if(slots, &job::Lock::is_taken);
   std::vector<std::vector<std::string>> rows;
   rows.reserve(slots.size());
   for (const job::Lock* slot : slots) {
-    rows.push_back(
-        {printable(slot->name), job.is_only_paused(*slot) ? "paused" : state_text(job, *slot)});
+    const std::string state = job.is_only_paused(*slot) ? "paused" : state_text(job, *slot);
+    rows.push_back({printable(slot->name), state});
   }
+  const std::string table = report::format_table(rows, 2);
 
-  return (job.has_slots_option() ? fmt::format("{} of {} slots held\n", taken, slots.size())
-                                 : fmt::format("{} slot{} held\n", taken, taken == 1 ? "" : "s")) +
-         report::format_table(rows, 2);
+  const auto taken = std::ranges::count_if(slots, &job::Lock::is_taken);
+  if (job.has_slots_option())
+    return fmt::format("{} of {} slots held\n", taken, slots.size()) + table;
+  return fmt::format("{} slot{} held\n", taken, taken == 1 ? "" : "s") + table;
 }
 
 /// Describes the first of `occurrence.starts`, which must not be empty, with its attempt number.
@@ -99,7 +100,8 @@ std::string status_text(const job::Job& job) {
   if (job.is_only_paused(lock) && lock.waiting() > 0)
     text += fmt::format("  {} waiting\n", *lock.waiting());
 
-  if (const std::vector<const job::Lock*> slots = shown_slots(job); !slots.empty() && !is_unknown) {
+  const std::vector<const job::Lock*> slots = shown_slots(job);
+  if (!slots.empty() && !is_unknown) {
     text += label + slots_text(job, slots);
     if (job.has_slots_option() || !lock.is_taken()) return text;
   }

@@ -28,14 +28,14 @@ void add_lock_rows(SparseTable& table, const job::Job& job) {
   if (const std::optional<store::LockStatus>& status = lock.holder) {
     const std::string left = ends_in_cell(status->remaining);
     if (const auto holder = store::parse_holder(status->holder)) {
-      table.add({printable(job.name), holder->host,
-                 holder->finished ? "done" : std::to_string(holder->pid),
-                 report::local_time(holder->since), left, servers(lock.agreeing),
-                 report::printable_occurrence(lock.occurrence), holder->user, holder->note});
+      const std::string pid = holder->finished ? "done" : std::to_string(holder->pid);
+      table.add({printable(job.name), holder->host, pid, report::local_time(holder->since), left,
+                 servers(lock.agreeing), report::printable_occurrence(lock.occurrence),
+                 holder->user, holder->note});
     } else {
-      table.add({printable(job.name),
-                 store::is_reservation(status->holder) ? "the next waiter" : "another program", "-",
-                 "-", left, servers(lock.agreeing)});
+      const char* const who =
+          store::is_reservation(status->holder) ? "the next waiter" : "another program";
+      table.add({printable(job.name), who, "-", "-", left, servers(lock.agreeing)});
     }
   }
 
@@ -94,9 +94,11 @@ int list_locks(const config::Config& config, client::BatchClient& client, Log& l
 
   const int code = report_result(config, listing.problems, listing.is_complete, log);
   if (code == 0 && text.empty() && !config.output.json) {
-    log.warning(config.inspect.glob == "*"
-                    ? fmt::format("no lock is held under {}*", printable(config.lock.prefix))
-                    : fmt::format("no held lock matches '{}'", printable(config.inspect.glob)));
+    if (config.inspect.glob == "*") {
+      log.warning(fmt::format("no lock is held under {}*", printable(config.lock.prefix)));
+    } else {
+      log.warning(fmt::format("no held lock matches '{}'", printable(config.inspect.glob)));
+    }
   }
   return code;
 }

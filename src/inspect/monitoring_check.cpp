@@ -27,7 +27,10 @@ constexpr Seconds kForgottenPause = std::chrono::days(7);
 /// Joins the parts that are not empty.
 std::string with_semicolons(std::initializer_list<std::string> parts) {
   std::string text;
-  for (const std::string& part : parts) text += (text.empty() || part.empty() ? "" : "; ") + part;
+  for (const std::string& part : parts) {
+    if (!text.empty() && !part.empty()) text += "; ";
+    text += part;
+  }
   return text;
 }
 
@@ -46,22 +49,28 @@ std::string no_success_text(const job::RunHistory& history, Duration within) {
 /// `deadline`. A run that lasts too long is the same problem each time, even if it then succeeds.
 std::optional<WallTime> problem_start(const job::Job& job, WallTime since, WallTime deadline) {
   const job::Run* const running = job.history.running();
-  return running != nullptr && running->started < deadline ? std::nullopt : std::optional(since);
+  if (running != nullptr && running->started < deadline) return std::nullopt;
+  return since;
 }
 
 }  // namespace
 
 bool MonitoringCheck::applies_to(const job::Job& job) const {
   if (!job.history.is_complete) return true;
-  return config_.inspect.within ? !job.history.runs.empty()
-                                : job.schedule || job.is_schedule_unknown;
+  if (config_.inspect.within) return !job.history.runs.empty();
+  return job.schedule || job.is_schedule_unknown;
 }
 
 void MonitoringCheck::add(const job::Job& job) {
   if (applies_to(job)) ++job_count_;
   // An unreadable job gets no line, because a server error must not look like a missed run.
   if (!job.history.is_complete) return;
-  config_.inspect.within ? add_within(job) : add_overdue(job);
+
+  if (config_.inspect.within) {
+    add_within(job);
+  } else {
+    add_overdue(job);
+  }
 }
 
 void MonitoringCheck::add_within(const job::Job& job) {
@@ -74,19 +83,19 @@ void MonitoringCheck::add_within(const job::Job& job) {
     return add_line(job, 0, with_semicolons({"succeeded " + age + " ago", pause}));
   }
 
+  const int code = succeeded == job::Answer::no ? kExitCheckFailed : config::kExitUnavailable;
+  const std::string text = with_semicolons(
+      {no_success_text(job.history, within), running_text(job), last_run_text(job), pause});
   const WallTime success = job.last_success().value_or(kEpoch);
-  add_line(job, succeeded == job::Answer::no ? kExitCheckFailed : config::kExitUnavailable,
-           with_semicolons({no_success_text(job.history, within), running_text(job),
-                            last_run_text(job), pause}),
-           problem_start(job, success, success + whole_seconds(within)));
+  add_line(job, code, text, problem_start(job, success, success + whole_seconds(within)));
 }
 
 void MonitoringCheck::add_overdue(const job::Job& job) {
   if (job.is_schedule_unknown) {
     job::Problems problems = job.record_problems;
     problems.insert(problems.end(), job.problems.begin(), job.problems.end());
-    return add_line(job, job::exit_status(problems, job::blocking_count(job.server_count())),
-                    "unknown: cannot read the schedule on " + problems.front().text());
+    const int code = job::exit_status(problems, job::blocking_count(job.server_count()));
+    return add_line(job, code, "unknown: cannot read the schedule on " + problems.front().text());
   }
   if (!job.schedule && job.history.runs.empty())
     return add_line(job, kExitCheckFailed, "no runs recorded");
@@ -115,10 +124,9 @@ void MonitoringCheck::add_overdue(const job::Job& job) {
 
   // A failure after a success is a new problem, even if it makes the same time due again.
   const WallTime since = std::max(job.schedule->due, job.last_success().value_or(kEpoch));
-  add_line(job, kExitCheckFailed,
-           with_semicolons({overdue_text(job), due, running_text(job), last_run_text(job), pause,
-                            alternation_text(job)}),
-           problem_start(job, since, job.schedule->due));
+  const std::string text = with_semicolons({overdue_text(job), due, running_text(job),
+                                            last_run_text(job), pause, alternation_text(job)});
+  add_line(job, kExitCheckFailed, text, problem_start(job, since, job.schedule->due));
 }
 
 void MonitoringCheck::add_line(const job::Job& job, int code, const std::string& text,
@@ -127,8 +135,9 @@ void MonitoringCheck::add_line(const job::Job& job, int code, const std::string&
   if (config_.output.json || (code == 0 && config_.output.log_level == LogLevel::error)) return;
 
   // A line without `since` gets a topic of its own, so that no earlier failure suppresses it.
+  const std::string topic = code == 0 ? "" : fmt::format("status {} {}", code, since > kEpoch);
   alerts_.push_back({.text = printable(job.name) + ": " + text,
-                     .topic = code == 0 ? "" : fmt::format("status {} {}", code, since > kEpoch),
+                     .topic = topic,
                      .job = job.key,
                      .since = since,
                      .is_result = true});
@@ -171,11 +180,12 @@ void MonitoringCheck::add_summary(const job::Problems& problems, Log& log) {
   if (job_count_ > 0 || !config_.lock.name.get().empty()) return;
   code_ = kExitCheckFailed;
   if (config_.output.json) return;
+
   const std::string& glob = config_.inspect.glob;
-  alerts_.push_back(
-      {fmt::format("no runs {}recorded{}", config_.inspect.overdue ? "with --schedule " : "",
-                   glob == "*" ? "" : " for jobs matching '" + printable(glob) + "'"),
-       "no jobs"});
+  std::string text =
+      config_.inspect.overdue ? "no runs with --schedule recorded" : "no runs recorded";
+  if (glob != "*") text += " for jobs matching '" + printable(glob) + "'";
+  alerts_.push_back({text, "no jobs"});
 }
 
 int MonitoringCheck::finish(const job::Problems& problems, bool is_complete,

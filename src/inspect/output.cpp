@@ -52,7 +52,8 @@ std::string SparseTable::take_text() {
 }
 
 void JsonArrayPrinter::add(const std::string& element) {
-  print(std::exchange(is_empty_, false) ? "[" : ",");
+  print(is_empty_ ? "[" : ",");
+  is_empty_ = false;
   print(element);
 }
 

@@ -32,8 +32,9 @@ std::string next_run_text(const job::Job& job) {
 std::string gap_text(const job::MissedTimes& gap) {
   const char* const what = gap.is_paused ? "skipped by a pause: " : "missed ";
   if (gap.count == 1) return what + report::local_time(gap.first);
-  return fmt::format("{}{}{} times, from {} to {}", what,
-                     gap.count == job::kMaxMissedCount ? "at least " : "", gap.count,
+
+  const char* const at_least = gap.count == job::kMaxMissedCount ? "at least " : "";
+  return fmt::format("{}{}{} times, from {} to {}", what, at_least, gap.count,
                      report::local_time(gap.first), report::local_time(gap.last));
 }
 

@@ -19,8 +19,10 @@ constexpr const char* kPauseDenied =
 std::string history_problem(const job::Job& job) {
   std::string text;
   for (const job::Problems* problems : {&job.problems, &job.history_denials}) {
-    for (const job::Problem& problem : *problems)
-      text += (text.empty() ? "" : "; ") + problem.text();
+    for (const job::Problem& problem : *problems) {
+      if (!text.empty()) text += "; ";
+      text += problem.text();
+    }
   }
   return text;
 }
@@ -78,7 +80,11 @@ void print_status_text(const job::Job& job) {
 int show_status(const config::Config& config, client::BatchClient& client, Log& log) {
   job::Job job = job::read_job(config, client);
   job.mark_undecided_locks();
-  (config.output.json ? print_status_json : print_status_text)(job);
+  if (config.output.json) {
+    print_status_json(job);
+  } else {
+    print_status_text(job);
+  }
 
   if (job.is_available == job::Answer::unknown || !job.is_complete())
     return job::exit_status(job.problems, job::blocking_count(job.server_count()));

@@ -18,12 +18,13 @@ struct Bounds {
 /// The scheduled time that `event` was run for, or an upper bound if it has stored none. A value
 /// that is too far in the future is replaced by the time of the event.
 WallTime own_time(const Event& event) {
-  if (event.has_schedule())
-    return event.details.due <= event.end() + kMaxEarly ? event.details.due : event.time;
+  const WallTime limit = event.end() + kMaxEarly;
+  if (event.has_schedule()) return event.details.due <= limit ? event.details.due : event.time;
 
   // Uses the start time by the host's own clock, because that has selected the occurrence.
   const WallTime by_host = event.run->origin.since;
-  return (by_host <= event.end() + kMaxEarly ? by_host : event.time) + kLookAhead;
+  const WallTime started = by_host <= limit ? by_host : event.time;
+  return started + kLookAhead;
 }
 
 /// The scheduled time of `event`; its start time if the schedule cannot be computed.
@@ -125,18 +126,19 @@ Bounds due_after(const Job& job, const Events& events, ScheduledTimes& times, Wa
     if (!event.counts && !event.is_listed && !event.details.took_ms) continue;
 
     const WallTime started = scheduled_time(event, times);
-    if (started > done ||
-        (event.time > assumed_success && is_uncleared_failure(event, job, events)))
-      due = {std::min(due.earliest, started), std::min(due.latest, started)};
+    const bool is_covered = started <= done;
+    if (is_covered && event.time <= assumed_success) continue;
+    if (is_covered && !is_uncleared_failure(event, job, events)) continue;
+    due = {std::min(due.earliest, started), std::min(due.latest, started)};
   }
 
   // Rule 2. Any run that started before the following time counts, because its success would cover
   // the due time. A later one does not, so that the alarm of a failing job stays on.
   const Run* const running = job.history.running();
-  if (running != nullptr && due.latest != kEndOfTime &&
-      latest_own_time(*running, events) < times.first_after(due.latest).value_or(kEndOfTime))
-    return first_unexcused(job, times, std::max({due.latest, done, before_schedule}));
-  return due;
+  if (running == nullptr || due.latest == kEndOfTime) return due;
+  const WallTime following = times.first_after(due.latest).value_or(kEndOfTime);
+  if (latest_own_time(*running, events) >= following) return due;
+  return first_unexcused(job, times, std::max({due.latest, done, before_schedule}));
 }
 
 }  // namespace
@@ -147,9 +149,9 @@ void set_due_time(Schedule& schedule, const Job& job, const Events& events, Sche
   const WallTime possibly_done = possibly_done_until(job, schedule);
   const Bounds due = due_after(job, events, times, first_run, done);
   schedule.due = due.earliest;
-  schedule.latest_due = possibly_done > done
-                            ? due_after(job, events, times, first_run, done, possibly_done).latest
-                            : due.latest;
+  schedule.latest_due = due.latest;
+  if (possibly_done > done)
+    schedule.latest_due = due_after(job, events, times, first_run, done, possibly_done).latest;
 
   if (due.latest > job.now + kLookAhead) return;
   const WallTime following = times.first_after(due.latest).value_or(kEndOfTime);

@@ -100,7 +100,10 @@ class JobScan : public KeyScan {
 
     // Without a prefix, any key could be a lock, so accept only one with an expiry or a counter.
     const bool has_prefix = !config_.lock.prefix.empty();
-    if (key == lock.get()) return has_prefix ? add(lock) : add_if_exists(lock, key, /*min_pttl=*/0);
+    if (key == lock.get()) {
+      if (has_prefix) return add(lock);
+      return add_if_exists(lock, key, /*min_pttl=*/0);
+    }
     if (key == store::pause_key(lock)) return add(lock);
     if (!has_prefix && key == store::fence_key(lock)) add_if_exists(lock, lock.get());
   }

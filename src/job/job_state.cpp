@@ -27,8 +27,10 @@ JobState state_of(const Job& job, Duration tolerance) {
 
   const Run* const ended = job.last_ended();
   const bool has_failed = ended != nullptr && ended->is_failure();
-  if (overdue == Answer::yes && !(has_failed && job.schedule->is_due_started))
-    return JobState::missed;
+  if (overdue == Answer::yes) {
+    const bool has_due_run_failed = has_failed && job.schedule->is_due_started;
+    return has_due_run_failed ? JobState::failed : JobState::missed;
+  }
   if (has_failed) return JobState::failed;
 
   if (job.history.running() != nullptr) return JobState::running;

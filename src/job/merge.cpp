@@ -17,7 +17,9 @@ void merge_problems(Job& job, const JobCopies& copies) {
     const JobCopy& copy = copies[i];
     if (copy.lock_failure) job.lock_problems.push_back({i, copy.server, *copy.lock_failure});
     if (copy.history_denial) job.history_denials.push_back({i, copy.server, *copy.history_denial});
-    if (const auto& failure = copy.lock_failure ? copy.lock_failure : copy.detail_failure) {
+
+    const auto& failure = copy.lock_failure ? copy.lock_failure : copy.detail_failure;
+    if (failure) {
       job.problems.push_back({i, copy.server, *failure});
     } else {
       add_record_problem(job.record_problem, copies, i);
@@ -106,7 +108,9 @@ void merge_locks(const config::Config& config, Job& job, const JobCopies& copies
     for (const JobCopy& copy : copies) lock.servers.push_back(server_of(copy, slot));
     count_votes(lock);
     if (lock.holder) lock.occurrence = occurrence_of(lock.holder->holder, copies);
-    (configured.contains(slot) ? job.locks : job.other_slots).push_back(std::move(lock));
+
+    std::vector<Lock>& locks = configured.contains(slot) ? job.locks : job.other_slots;
+    locks.push_back(std::move(lock));
   }
 }
 
@@ -116,6 +120,15 @@ bool has_room(const Job& job, const Predicate& is_free) {
   if (job.has_slots_option()) return std::ranges::any_of(job.locks, is_free);
   // Without --slots the number of slots is unknown, so any slot that is taken means no room.
   return is_free(job.lock()) && std::ranges::all_of(job.other_slots, is_free);
+}
+
+bool has_occurrence_ids(const JobCopy& copy) {
+  return !copy.occurrence_ids.empty();
+}
+
+bool has_counter_above_history(const JobCopy& copy) {
+  return std::ranges::any_of(
+      copy.locks, [&copy](const auto& lock) { return lock.second.fence > copy.history.fence; });
 }
 
 Answer availability_of(const Job& job) {
@@ -148,13 +161,8 @@ Job merge(const config::Config& config, std::string name, const JobCopies& copie
   merge_past_pauses(job, copies);
   job.schedule = merge_schedule(job, copies);
 
-  job.has_record = job.schedule || std::ranges::any_of(copies, [](const JobCopy& copy) {
-                     return !copy.occurrence_ids.empty();
-                   });
-  job.has_unlisted_token = std::ranges::any_of(copies, [](const JobCopy& copy) {
-    return std::ranges::any_of(
-        copy.locks, [&copy](const auto& lock) { return lock.second.fence > copy.history.fence; });
-  });
+  job.has_record = job.schedule || std::ranges::any_of(copies, has_occurrence_ids);
+  job.has_unlisted_token = std::ranges::any_of(copies, has_counter_above_history);
   job.is_available = availability_of(job);
   return job;
 }

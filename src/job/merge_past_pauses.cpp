@@ -66,7 +66,8 @@ void merge_past_pauses(Job& job, const JobCopies& copies) {
 
   // A run was refused after the last period. That pause was set by an older version, or without
   // access to a record of the job, so it is unknown when it began.
-  if (refused > (log.periods.empty() ? kEpoch : log.periods.back().end + kMaxEarly)) {
+  const WallTime logged_until = log.periods.empty() ? kEpoch : log.periods.back().end + kMaxEarly;
+  if (refused > logged_until) {
     log.unknown_until = refused - Seconds(1);
     log.periods.push_back({refused, refused});
   }

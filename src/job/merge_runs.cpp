@@ -62,10 +62,9 @@ std::map<std::string, RunEntries> collect_entries(const Histories& copies, const
     for (const store::HistoryEntry& entry : copy->history.runs) {
       RunEntries& run = runs[entry.id];
       // Prefers an entry with the end or a --break, which some servers may have missed.
-      const bool adds_result = entry.took || entry.state == RunState::broken;
+      const bool adds_result = (entry.took || entry.state == RunState::broken) && !run.entry.took;
       const bool adds_break = entry.took && entry.broken_by && !run.entry.broken_by;
-      if (run.start_ages.empty() || (adds_result && !run.entry.took) || adds_break)
-        run.entry = entry;
+      if (run.start_ages.empty() || adds_result || adds_break) run.entry = entry;
 
       run.start_ages.push_back(entry.start_age() + (now.boot - copy->history_read_at));
       if (copy->history.is_full) ++run.in_full_histories;
@@ -252,7 +251,8 @@ void set_last_success(RunHistory& history, const Histories& copies, std::size_t 
   history.success_age = std::min(listed.value_or(confirmed), confirmed);
 
   // Notes a more recent success as unconfirmed if failed or emptied servers might have had it.
-  const Duration best_case = ages[min_confirming(servers, servers - ages.size()) - 1];
+  const std::size_t needed = min_confirming(servers, servers - ages.size());
+  const Duration best_case = ages[needed - 1];
   if (best_case + kAgreement < confirmed) keep_latest(history.unconfirmed_success_age, best_case);
 }
 
@@ -282,8 +282,10 @@ void add_skipped(std::vector<store::Notice>& skipped, const store::Notice& notic
     return known.subject == notice.subject && known.cause == notice.cause;
   };
   if (notice.kind == store::Notice::Kind::other || std::ranges::any_of(skipped, is_same)) return;
-  skipped.insert(
-      std::ranges::upper_bound(skipped, notice.time, std::greater(), &store::Notice::time), notice);
+
+  const auto position =
+      std::ranges::upper_bound(skipped, notice.time, std::greater(), &store::Notice::time);
+  skipped.insert(position, notice);
 }
 
 }  // namespace
@@ -299,7 +301,8 @@ RunHistory merge_runs(const Job& job, const JobCopies& copies, const Now& now) {
   RunHistory history{.is_complete = readable.size() >= core::quorum_of(copies.size())};
   add_recorded_runs(history, job, readable, min_servers, now);
   // Infers a run from the fencing counter only if no unlisted holder explains its value.
-  if (!add_unlisted_holders(history, job, min_servers, now))
+  const bool has_unlisted_holder = add_unlisted_holders(history, job, min_servers, now);
+  if (!has_unlisted_holder)
     add_run_of_counter(history.runs, readable, min_servers, copies.size(), now);
 
   std::ranges::sort(history.runs, {}, &Run::start_age);

@@ -127,9 +127,8 @@ WallTime find_first_run(Schedule& schedule, const Job& job, const JobCopies& cop
 /// Sets `unlisted_run` and `last_success` from the starts in the occurrence record.
 void add_runs_of_record(Schedule& schedule, const Job& job, const JobCopies& copies,
                         const Events& events) {
-  if (const auto success = std::ranges::find_if(events, &Event::is_success);
-      success != events.end())
-    schedule.last_success = success->end();
+  const auto success = std::ranges::find_if(events, &Event::is_success);
+  if (success != events.end()) schedule.last_success = success->end();
 
   const auto last = std::ranges::find_if(events, &Event::counts);
   if (last == events.end() || last->is_listed) return;

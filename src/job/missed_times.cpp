@@ -13,7 +13,8 @@ namespace {
 /// early.
 WallTime latest_scheduled_time(const Run& run) {
   const bool is_plausible = run.origin.since <= run.started + kMaxEarly;
-  return std::max(run.started, is_plausible ? run.origin.since : kEpoch) + schedule::kLookAhead;
+  const WallTime by_host = is_plausible ? run.origin.since : kEpoch;
+  return std::max(run.started, by_host) + schedule::kLookAhead;
 }
 
 /// The timetable of `job`; nullopt if its schedule is uncertain or this host cannot compute it.
@@ -33,9 +34,12 @@ std::optional<MissedTimes> times_between(const schedule::Timetable& times, WallT
                   .last = times.last_until(until),
                   .next = times.first_after(until),
                   .is_paused = is_paused};
-  for (WallTime time = gap.first; time <= gap.last && gap.count < kMaxMissedCount;
-       time = times.first_after(time))
+
+  WallTime time = gap.first;
+  while (time <= gap.last && gap.count < kMaxMissedCount) {
     ++gap.count;
+    time = times.first_after(time);
+  }
   return gap.count > 0 ? std::optional(gap) : std::nullopt;
 }
 

@@ -11,9 +11,9 @@ namespace redlock::job {
 void add_new_problems(Problems& known, const Problems& problems) {
   constexpr std::ptrdiff_t kMaxProblems = 20;
   for (const Problem& problem : problems) {
-    if (std::ranges::count(known, problem.server_index, &Problem::server_index) < kMaxProblems &&
-        std::ranges::count(known, problem.text(), &Problem::text) == 0)
-      known.push_back(problem);
+    const auto of_server = std::ranges::count(known, problem.server_index, &Problem::server_index);
+    if (of_server >= kMaxProblems) continue;
+    if (std::ranges::count(known, problem.text(), &Problem::text) == 0) known.push_back(problem);
   }
 }
 

@@ -63,11 +63,36 @@ bool is_consistent(const JobCopy& copy) {
 void index_occurrences(JobCopy& copy, const store::OccurrenceRecord& record, bool keeps_all) {
   for (const store::StoredOccurrence& occurrence : record.occurrences) {
     for (const core::Start& start : occurrence.starts) {
-      if (keeps_all || copy.occurrence_ids.empty() || has_run(copy.history, start.run) ||
-          holds_lock(copy, start.run))
+      const bool is_latest = copy.occurrence_ids.empty();
+      if (keeps_all || is_latest || has_run(copy.history, start.run) || holds_lock(copy, start.run))
         copy.occurrence_ids.emplace(start.run.substr(0, store::kIdDigits), occurrence.id);
     }
   }
+}
+
+/// Drops runs that have started since the locks were read; they would appear to have died.
+void drop_new_starts(store::OccurrenceRecord& record, const JobCopy& copy) {
+  const auto is_new = [&copy](const core::Start& start) {
+    if (start.state != core::Start::State::running) return false;
+    return !holds_lock(copy, start.run) && copy.record.id_of_run(start.run).empty();
+  };
+  for (store::StoredOccurrence& occurrence : record.occurrences)
+    std::erase_if(occurrence.starts, is_new);
+}
+
+void add_archived_starts(store::OccurrenceRecord& record, const store::StoredOccurrence& archived) {
+  const auto recent =
+      std::ranges::find(record.occurrences, archived.id, &store::StoredOccurrence::id);
+  if (recent == record.occurrences.end()) {
+    record.occurrences.push_back(archived);
+    return;
+  }
+
+  // Merges only ended starts. A running one may be newer than the lock we read, and look dead.
+  core::Starts ended = archived.starts;
+  std::erase_if(ended,
+                [](const auto& start) { return start.state == core::Start::State::running; });
+  core::merge(recent->starts, ended);
 }
 
 /// Reads jobs from one node. Failed requests are stored in the copies.
@@ -179,23 +204,23 @@ class JobReader : public client::Pipeline {
       if (record.error && !record.is_invalid && !redis::is_key_denied(reply.text))
         set_read_failure(copy.detail_failure, key, "occurrence record", reply);
 
-      index_occurrences(copy, record, !is_listing_);
-      // To list the missed times of one job, the schedule of each listed run must be known.
-      const std::size_t count = is_listing_ ? 0 : store::kMaxHistoryEntries;
-      if (plan_.history != ReadPlan::History::none) copy.starts = recent_starts(record, count);
-      if (is_listing_) record.occurrences = std::vector<store::StoredOccurrence>();
-
-      // Drops runs that have started since the locks were read; they would appear to have died.
-      for (store::StoredOccurrence& occurrence : record.occurrences) {
-        std::erase_if(occurrence.starts, [&](const core::Start& start) {
-          return is_recheck && start.state == core::Start::State::running &&
-                 !holds_lock(copy, start.run) && copy.record.id_of_run(start.run).empty();
-        });
-      }
-      copy.record = std::move(record);
+      set_record(copy, std::move(record), is_recheck);
     });
 
     if (config_.lock.occurrence.exists()) read_archive(copy);
+  }
+
+  void set_record(JobCopy& copy, store::OccurrenceRecord record, bool is_recheck) const {
+    index_occurrences(copy, record, /*keeps_all=*/!is_listing_);
+    if (plan_.history != ReadPlan::History::none) {
+      // To list the missed times of one job, the schedule of each listed run must be known.
+      const std::size_t count = is_listing_ ? 0 : store::kMaxHistoryEntries;
+      copy.starts = recent_starts(record, count);
+    }
+
+    if (is_listing_) record.occurrences = std::vector<store::StoredOccurrence>();
+    if (is_recheck) drop_new_starts(record, copy);
+    copy.record = std::move(record);
   }
 
   /// Adds the archived starts of the requested occurrence to the record, which is read first.
@@ -213,17 +238,7 @@ class JobReader : public client::Pipeline {
 
       const auto archived =
           std::ranges::find(archive.occurrences, id, &store::StoredOccurrence::id);
-      if (archived == archive.occurrences.end()) return;
-
-      std::vector<store::StoredOccurrence>& known = copy.record.occurrences;
-      const auto recent = std::ranges::find(known, id, &store::StoredOccurrence::id);
-      if (recent == known.end()) return known.push_back(*archived);
-
-      // Merges only ended starts. A running one may be newer than the lock we read, and look dead.
-      core::Starts ended = archived->starts;
-      std::erase_if(ended,
-                    [](const auto& start) { return start.state == core::Start::State::running; });
-      core::merge(recent->starts, ended);
+      if (archived != archive.occurrences.end()) add_archived_starts(copy.record, *archived);
     });
   }
 
@@ -328,7 +343,8 @@ class JobReader : public client::Pipeline {
     read_lock(copy, key, slot, [this, &copy, key, slot] {
       read_history(copy, key, [&copy, slot](const store::History& own) {
         const store::LockStatus& lock = copy.locks.at(slot);
-        if (lock.exists ? has_run(own, lock.holder) : own.fence > 0) copy.locks.erase(slot);
+        const bool is_separate_job = lock.exists ? has_run(own, lock.holder) : own.fence > 0;
+        if (is_separate_job) copy.locks.erase(slot);
       });
     });
   }

@@ -198,7 +198,11 @@ void KeyScan::on_scan_reply(const redis::Reply& reply) {
   finished_ = cursor_ == "0";
   if (finished_) {
     if (!slots_before_.elements.empty()) check_migrations();
-  } else if (!cursors_.insert(cursor_).second || cursors_.size() > kMaxScans) {
+    return;
+  }
+
+  const bool is_new_cursor = cursors_.insert(cursor_).second;
+  if (!is_new_cursor || cursors_.size() > kMaxScans) {
     abort(redis::failed("SCAN does not terminate"));
   } else if (cursors_.size() == max_scans_) {
     abort(redis::failed("the server has too many keys"));

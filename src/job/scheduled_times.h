@@ -55,8 +55,8 @@ class ScheduledTimes {
 
     for (const Event& event : events_) {
       const store::StartDetails& stored = event.details;
-      if (time < stored.due - Seconds(1) || time >= stored.next_due || !is_identical(stored))
-        continue;
+      const bool covers_time = time >= stored.due - Seconds(1) && time < stored.next_due;
+      if (!covers_time || !is_identical(stored)) continue;
       return time < stored.due ? stored.due : stored.next_due;
     }
 
