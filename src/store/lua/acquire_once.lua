@@ -68,6 +68,7 @@ local is_refused = stored.invalid or is_finished(stored.starts)
 local reply, previous = acquire('', is_refused and {FINISHED})
 if stored.invalid then return stored.invalid end
 if is_error(reply) then return reply end
+
 local evicted = ''
 if reply[1] == OK and START ~= '' then
   evicted = record_start(stored)
@@ -77,11 +78,13 @@ else
   if stored.archive then redis.pcall('PEXPIRE', ARCHIVE_KEY, RECORD_TTL_MS) end
   if SCHEDULE ~= '' and reply[1] ~= OK then mark_refusal(stored.starts, reply.paused) end
 end
+
 if reply[1] ~= OK and USES_HISTORY then previous = previous_run('', read_history('')) end
 -- Reads the server's time for a scheduled run. An error is ignored, because TIME is optional.
 local time = SCHEDULE ~= '' and redis.pcall('TIME')
 local seconds = ''
 if time and not is_error(time) then seconds = ('%.0f'):format(tonumber(time[1])) end
+
 for _, value in ipairs({stored.starts, previous or '', seconds, evicted}) do
   reply[#reply + 1] = value
 end

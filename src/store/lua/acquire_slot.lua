@@ -22,6 +22,7 @@ local SLOT = ARGV[7]
 
 local reply, previous = acquire(SLOT)
 reply[#reply + 1] = previous
+
 if reply[1] == HELD then
   for i = FIRST_SLOT, #KEYS do
     local key = reply.paused and PAUSE_KEY or KEYS[i]

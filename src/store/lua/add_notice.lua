@@ -41,6 +41,7 @@ if starts:find(' ' .. HOLDER .. '.', 1, true) then return {OK, '-', '0'} end
 
 -- PEXPIRE comes first: once a script has written, it may use SET even when memory is full.
 redis.call('PEXPIRE', RECORD_KEY, RECORD_TTL_MS)
+
 local kept, reporter, quiet_until, has_cause = {''}, RUN_ID, QUIET_UNTIL, false
 -- Counts notices with and without a subject separately, so many skips do not displace the latter.
 local counts = {[true] = 0, [false] = 0}
@@ -49,6 +50,7 @@ for notice in notices:gmatch('\t[^\t]+') do
   local run, quiet, cause, subject, time = notice:match('@(%S+) (%d+) (%S+) (%S+) (%d+)')
   local cause_matches = cause == CAUSE or not PER_CAUSE
   if subject == SUBJECT and subject ~= '-' and cause_matches then return {OK, run, quiet} end
+
   -- Only the latest notice with CAUSE decides.
   if cause == CAUSE and not has_cause then
     has_cause = true
@@ -60,12 +62,14 @@ for notice in notices:gmatch('\t[^\t]+') do
       quiet_until = quiet
     end
   end
+
   local is_lasting = subject == '-'
   if counts[is_lasting] < MAX_NOTICES and not (is_lasting and cause == CAUSE) then
     counts[is_lasting] = counts[is_lasting] + 1
     kept[#kept + 1] = notice
   end
 end
+
 local fields = {reporter, quiet_until, CAUSE, SUBJECT, TIME, DETAILS}
 kept[1] = '\tcancelled 0.0@' .. table.concat(fields, ' ')
 text = header .. id .. table.concat(kept) .. '\n' .. others

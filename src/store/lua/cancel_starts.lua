@@ -40,6 +40,7 @@ if stored == '' then
   after = #text
 end
 text = text:sub(1, before) .. OCCURRENCE .. starts .. '\n' .. text:sub(after + 1)
+
 -- PEXPIRE comes first: once a script has written, it may use SET even when memory is full.
 local reply = redis.pcall('PEXPIRE', RECORD_KEY, RECORD_TTL_MS)
 if not is_error(reply) then reply = redis.pcall('SET', RECORD_KEY, text, 'PX', RECORD_TTL_MS) end

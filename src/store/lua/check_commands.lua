@@ -24,11 +24,13 @@ for _, key in ipairs({LOCK_KEY, FENCE_KEY}) do
 end
 try('pttl', LOCK_KEY)
 try('pexpire', LOCK_KEY, TTL_MS)
+
 try('zadd', QUEUE_KEY, 1, 'x')
 try('zrange', QUEUE_KEY, 0, 0)
 try('zrank', QUEUE_KEY, 'x')
 try('zrem', QUEUE_KEY, 'x')
 try('publish', CHANNEL, '')
+
 try('del', LOCK_KEY)
 redis.pcall('del', FENCE_KEY)
 redis.pcall('del', QUEUE_KEY)

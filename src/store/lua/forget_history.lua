@@ -9,6 +9,7 @@ local MIN_FENCE = ARGV[1]
 local text = redis.pcall('GET', HISTORY_KEY) or ''
 if is_error(text) then return text end
 local fence = math.max(tonumber(MIN_FENCE), tonumber(text:match('^%d+ (%d+) ') or 0))
+
 local reply
 if fence > 0 then
   reply = redis.pcall('SET', HISTORY_KEY, ('1 %.0f 0 0\n'):format(fence))

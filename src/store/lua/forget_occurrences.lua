@@ -9,5 +9,6 @@ local RECORD_KEY = KEYS[2]
 local holder = redis.pcall('GET', LOCK_KEY)
 if is_error(holder) then return holder end
 if holder and holder:sub(-1) ~= '+' and not is_pause(holder) then return {HELD} end
+
 local reply = redis.pcall('DEL', RECORD_KEY)
 return is_error(reply) and reply or {reply > 0 and OK or NOT_FOUND}

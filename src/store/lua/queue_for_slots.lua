@@ -19,6 +19,7 @@ for i = FIRST_SLOT, #KEYS do
   if is_wrong_type(holder) then holder = '' end
   if is_error(holder) then return holder end
   if not holder or holder == RUN_ID .. '.0' then return enqueue(PTTL_NO_KEY, '') end
+
   -- Keeps the slot that expires first. A negative TTL means that the key never expires.
   if not min_ttl or ttl >= 0 and (min_ttl < 0 or ttl < min_ttl) then
     min_ttl = ttl

@@ -15,9 +15,11 @@ local MAX_HISTORY_BYTES = 2048
 
 local text = redis.pcall('GET', HISTORY_KEY) or ''
 if is_error(text) then return text end
+
 local entry = '\n' .. TOKEN:sub(1, ID_DIGITS) .. '%.%S+ %d+ %-%s'
 local head, host, tail = text:match('^(.-' .. entry .. ')running([^\n]*)(:%d+:%d+\n.*)')
 if not head then return {OK} end
+
 local marked = head .. OUTCOME .. host .. NOTE .. tail
 -- Omits NOTE if it makes the history too long, because the next run would discard that as corrupt.
 if #marked > MAX_HISTORY_BYTES then marked = head .. OUTCOME .. host .. tail end

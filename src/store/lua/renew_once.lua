@@ -18,6 +18,7 @@ local START = ARGV[5]
 
 local reply = renew(TTL_MS)
 if reply[1] ~= OK then return reply end
+
 local failure, evicted = add_start()
 reply[#reply + 1] = evicted
 return failure or reply

@@ -13,6 +13,7 @@ local text = redis.pcall('GET', RECORD_KEY)
 if is_error(text) and not is_wrong_type(text) then return text end
 local record, previous = with_mark(text, NAME, TIME, VALUE)
 if not record then return {OK} end
+
 -- PEXPIRE comes first: once a script has written, it may use SET even when memory is full.
 redis.call('PEXPIRE', RECORD_KEY, RECORD_TTL_MS)
 redis.call('SET', RECORD_KEY, record, 'PX', RECORD_TTL_MS)

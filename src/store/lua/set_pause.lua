@@ -36,6 +36,7 @@ local function parse(value)
     if #pauses == 0 and expiry < NEVER and ends < NEVER then shift = expiry - ends end
     pauses[#pauses + 1] = {ends = ends < NEVER and ends + shift or NEVER, glob = glob, text = text}
   end
+
   if #pauses == 0 then return {{ends = expiry, glob = '', text = value}} end
   pauses[1].ends = expiry
   return pauses
@@ -51,6 +52,7 @@ local function format(pauses)
   local first = pauses[1].text
   local head, since = first:match('^(.*:)(.*)$')
   local lines = {head .. ('0'):rep(math.max(MAX_HOLDER_BYTES - #first, 0)) .. since}
+
   local has_glob = false
   for i, pause in ipairs(pauses) do
     local ends = pause.ends > now and pause.ends or 0
@@ -95,10 +97,12 @@ for i = MAX_LINES + 1, #pauses do
   local pause = pauses[i]
   if pause.glob ~= '' and pause.ends > now then result[#result + 1] = describe(pause) end
 end
+
 local longest = pauses[1]
 local ttl = longest and longest.ends - now or 0
 if ttl > 0 then result[2] = describe(longest) end
 if result[1] ~= OK then return result end
+
 local reply
 if ttl <= 0 then
   reply = redis.pcall('DEL', TARGET_KEY)

@@ -66,6 +66,7 @@ local function acquire(slot, refusal)
     end
     if is_superseded_by(holder) then return {STALE_ATTEMPT} end
   end
+
   if uptime and MIN_UPTIME ~= '0' and uptime < tonumber(MIN_UPTIME) then
     refusal = refusal or {BELOW_MIN_UPTIME, uptime}
   end
@@ -89,6 +90,7 @@ local function acquire(slot, refusal)
   if is_error(reply) then return reply end
   reply = redis.pcall('SET', LOCK_KEY, TOKEN, 'PX', TTL_MS)
   if is_error(reply) then return reply end
+
   if not USES_HISTORY then return {OK, fence, server} end
   return {OK, fence, server}, previous_run(slot, record_run('- running', slot, fence))
 end

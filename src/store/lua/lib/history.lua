@@ -24,6 +24,7 @@ local function evict(entries)
     head = rest
     protected = last .. protected
   end
+
   local rest = entries:match('^(.*\n)[^\n]+\n$') or ''
   return rest, entries:sub(#rest + 1)
 end
@@ -37,6 +38,7 @@ local function trim(entries, count)
     entries = entries:sub(1, last - 1)
     count = count - 1
   end
+
   while entries ~= '' and (count > MAX_ENTRIES or #entries + #failure > MAX_ENTRIES_BYTES) do
     local removed
     entries, removed = evict(entries)
@@ -46,6 +48,7 @@ local function trim(entries, count)
       failure = removed:gsub('%.%d+', '.0', 1)
     end
   end
+
   return entries .. failure, count + (failure == '' and 0 or 1)
 end
 
@@ -63,9 +66,11 @@ end
 local function read_history(result)
   local text = redis.pcall('GET', HISTORY_KEY) or ''
   if is_error(text) then return end
+
   local clock, max_fence, success, count, offset = text:match('^(%d+) (%d+) (%d+) (%d+)\n()')
   -- Treats a missing or corrupt history as empty, so that the next write replaces it.
   if not clock or #text > MAX_HISTORY_BYTES then return '', 1, 0, 0, 0, 1 end
+
   local ttl = redis.pcall('PTTL', HISTORY_KEY)
   if is_error(ttl) then return end
   if ttl < 0 or ttl > HISTORY_TTL_MS then
@@ -94,12 +99,14 @@ local function record_run(result, slot, fence)
     local old_attempt, old_slot, old_at = text:match('^(%.%d+)(#?%d*) (%d+)', found + ID_DIGITS + 1)
     -- Keeps a later attempt's entry when the delayed release of a failed attempt arrives.
     if result == 'discard' and old_attempt ~= attempt then return end
+
     -- Adds '!' (lock lost) after a --break, which a run misses if it ends before its next renewal.
     local old_outcome, old_origin = text:match('^%S* ?%S* ?%S* ?(%S*) ?([^\n]*)', found + 1)
     if result:find('^%d') and (old_outcome == 'broken' or old_outcome:find('!$')) then
       result = result:match('[^!]*') .. '!'
       origin = old_origin
     end
+
     slot = slot or old_slot
     count = count - 1
     -- Acquiring the key again in the same attempt keeps the start time.
@@ -107,6 +114,7 @@ local function record_run(result, slot, fence)
     if found >= offset then entries = text:sub(offset, found) end
     offset = text:find('\n', found + 1, true) + 1
   end
+
   if result ~= 'discard' then
     if result:find('success', 1, true) then success = clock end
     entries = ('%s%s%s %.0f %s %s\n'):format(id, attempt, slot or '', at, result, origin) .. entries

@@ -7,9 +7,11 @@
 local function with_mark(text, name, time, value)
   local marks, others = split_record(text, '%00marks')
   if not marks then return end
+
   local pattern = '\tcancelled 0%.0@' .. name .. ' (%d+) %d+ ([^\t]*)'
   local first, old = marks:match(pattern)
   if old == value then return end
+
   if not old or old:match('.*;due=') ~= value:match('.*;due=') then first = time end
   marks = marks:gsub(pattern, '')
   local mark = '\tcancelled 0.0@' .. table.concat({name, first, time, value}, ' ')

@@ -40,6 +40,7 @@ local function release_and_notify()
   local run_id = TOKEN:sub(1, RUN_ID_DIGITS)
   local reply, holder, deleted = release(run_id .. '.0')
   if is_error(reply) then return reply end
+
   redis.pcall('ZREM', QUEUE_KEY, run_id)
   if reply[1] == HELD then
     if is_error(holder) then return reply end

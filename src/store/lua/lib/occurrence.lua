@@ -52,6 +52,7 @@ local function read_occurrence()
   if is_error(text) and not is_wrong_type(text) then text = redis.call('GET', ARCHIVE_KEY) end
   local older, archive = split_record(text, OCCURRENCE)
   if not older then return {invalid = {INVALID_ARCHIVE}} end
+
   if starts == '' then
     starts = older
   elseif older ~= starts:gsub(' %[%a[^\t]*%]', '') then
@@ -79,6 +80,7 @@ end
 -- a failed SET, the line of an occurrence that was dropped and is now stored nowhere, or ''.
 local function record_start(stored)
   stored.starts = merge_start(stored.starts, START)
+
   local recent, rest = make_room(stored.record, MAX_OCCURRENCES)
   local lines = {header, OCCURRENCE, stored.archive and archived or '', stored.starts, '\n', recent}
   local room, evicted = MAX_UNARCHIVED, ''
@@ -104,6 +106,7 @@ local function record_start(stored)
     local reply = redis.pcall('SET', ARCHIVE_KEY, header .. line .. recent, 'PX', RECORD_TTL_MS)
     if is_error(reply) then return reply end
   end
+
   local reply = redis.pcall('SET', RECORD_KEY, table.concat(lines), 'PX', RECORD_TTL_MS)
   return is_error(reply) and reply or evicted
 end

@@ -20,6 +20,7 @@ local function enqueue(ttl, holder)
     if not (score >= 1 and score < 2^53) then score = 1 end
     score = ('%.0f'):format(score)
   end
+
   local err = is_error(try('ZADD', QUEUE_KEY, score, RUN_ID))
     or is_error(try('PEXPIRE', QUEUE_KEY, QUEUE_TTL_MS))
     -- Tests whether a release will be permitted to publish; nobody subscribes to this channel.

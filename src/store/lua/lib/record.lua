@@ -13,8 +13,10 @@ local function split_record(text, id)
   text = text or header
   if is_error(text) or #text > MAX_RECORD_BYTES then return end
   if text:sub(1, #header) ~= header or text:sub(-1) ~= '\n' then return end
+
   local before, tab = text:find('\n' .. id .. '\t', 1, true)
   if not before then return '', text:sub(#header + 1) end
+
   local after = text:find('\n', tab, true)
   local starts = text:sub(tab, after - 1)
   if starts:gsub('\t%S+ %x+%.%d+@[^\t]*', '') ~= '' then return end

@@ -29,6 +29,7 @@ local function release(reservation)
   elseif holder then
     code = HELD
   end
+
   if RESULT ~= '' then record_run(RESULT) end
   return {code}, holder, deleted
 end
