@@ -241,9 +241,9 @@ class ServerQueries {
   }
 
   void on_found(const Sentinels::Found& found) {
-    const std::optional<redis::Failure> failure =
-        silent_.record(url_.display(), os::EventLoop::now() - asked_at_,
-                       found.masters.empty() ? std::optional(found.failure) : std::nullopt);
+    std::optional<redis::Failure> failure;
+    if (found.masters.empty()) failure = found.failure;
+    failure = silent_.record(url_.display(), os::EventLoop::now() - asked_at_, failure);
     if (queries_.empty() && !failure) return query({found.masters.front()});
 
     Pipeline& handler = queries_.empty() ? new_handler() : queries_.front().handler();
@@ -265,9 +265,10 @@ class ServerQueries {
     };
     seed_query_ = std::make_unique<Query>(io_, seed, redis::session_options(url_), next,
                                           [this] { on_seed_closed(); });
-    const Duration timeout = timeout_of(seed.display());
-    seed_query_->start(seeds_.empty() ? timeout
-                                      : std::min(timeout, timing_.initial_connect_limit()));
+
+    Duration timeout = timeout_of(seed.display());
+    if (!seeds_.empty()) timeout = std::min(timeout, timing_.initial_connect_limit());
+    seed_query_->start(timeout);
   }
 
   /// Starts the queries after a seed's CLUSTER SLOTS, unless they need it and it has failed.
@@ -397,13 +398,14 @@ void Pipeline::read_status(const redis::Command& command, const OnReply& on_repl
     for (std::size_t i = 0; i < kKeys; ++i) {
       const auto merge = [merged, i, on_reply](const Reply& part) {
         const bool valid = store::parse_lock_status(part).has_value();
+        const bool is_last = i + 1 == kKeys;
         // An error for the last key, the wait queue, replaces only its element, as in the script.
-        if (i == 0 || (!valid && i + 1 < kKeys)) {
+        if (i == 0 || (!valid && !is_last)) {
           *merged = part;
         } else if (store::parse_lock_status(*merged)) {
           merged->elements[i + 1] = valid ? part.elements[i + 1] : part;
         }
-        if (i + 1 == kKeys) on_reply(*merged);
+        if (is_last) on_reply(*merged);
       };
       send(redis::with_single_key(command, i), merge);
     }

@@ -211,11 +211,11 @@ void LeaseClient::on_reply(const Reply& reply) {
       return;
     case CommandKind::role: {
       if (reply.kind == Reply::Kind::error) sinks_.warning(kRoleDenied);
-      const bool about_eval = pending_reply.provisional.follow_up == FollowUp::explain_no_eval;
-      complete(pending_reply.request,
-               about_eval ? store::explain_no_eval(pending_reply.provisional, reply)
-                          : store::confirm_absence(pending_reply.provisional, reply));
-      return;
+      const ParsedReply& provisional = pending_reply.provisional;
+      const bool about_eval = provisional.follow_up == FollowUp::explain_no_eval;
+      if (about_eval)
+        return complete(pending_reply.request, store::explain_no_eval(provisional, reply));
+      return complete(pending_reply.request, store::confirm_absence(provisional, reply));
     }
     case CommandKind::cluster_slots:
       if (reply.kind == Reply::Kind::error) sinks_.warning(kSlotsDenied);
@@ -282,7 +282,8 @@ void LeaseClient::fail_all(const Failure& failure) {
 }
 
 void LeaseClient::set_timeouts(LeaseTimeouts timeouts) {
-  if (std::exchange(timeouts_, timeouts) == timeouts) return;
+  if (timeouts_ == timeouts) return;
+  timeouts_ = timeouts;
   connection_.set_timeout(timeouts.connect);
   if (connection_.is_ready()) set_alarm();
 }
@@ -346,8 +347,8 @@ void LeaseClient::on_script_reply(const Request& request, const Reply& reply) {
     return;
   }
 
-  if (Request simple = request;
-      !lease_.outer_fence && fallbacks_.simplify(simple, reply, pending_replies_.empty())) {
+  Request simple = request;
+  if (!lease_.outer_fence && fallbacks_.simplify(simple, reply, pending_replies_.empty())) {
     send_script(simple);
     return connection_.session().flush();
   }
@@ -376,7 +377,8 @@ void LeaseClient::on_script_reply(const Request& request, const Reply& reply) {
 bool LeaseClient::is_redirected(const Request& request, const Reply& reply) {
   if (!redirected_.intercept(request, reply, connection_.session().endpoint())) return false;
 
-  if (const redis::Redirect& redirect = *redirected_.redirect(); redirect.unresolved_slot) {
+  const redis::Redirect& redirect = *redirected_.redirect();
+  if (redirect.unresolved_slot) {
     // Ask for the target's address. follow_redirect() is not called until the reply has arrived.
     const auto kind = redirect.is_ask ? CommandKind::cluster_nodes : CommandKind::cluster_slots;
     enqueue(kind, redis::address_request(redirect));

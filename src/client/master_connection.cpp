@@ -82,10 +82,9 @@ void MasterConnection::on_found(const Sentinels::Found& found) {
   if (found.superseded) return fail(failover_of(found.masters.front()));
   if (found.masters.empty()) return fail(found.failure);
   if (!found.agreed && callbacks_.demand().new_lock) {
-    const std::string& why = found.failure.reason;
+    const std::string why = found.failure.reason.empty() ? "they disagree" : found.failure.reason;
     Failure failure = redis::no_reply(
-        "a new lock requires a majority of the Sentinels to report the same master, but " +
-        (why.empty() ? "they disagree" : why));
+        "a new lock requires a majority of the Sentinels to report the same master, but " + why);
     failure.transient = found.failure.transient || found.masters.size() > 1;
     return fail(failure);
   }

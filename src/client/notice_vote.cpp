@@ -107,7 +107,9 @@ std::vector<NoticeVote> vote_on_notices(BatchClient& client, const Requests& req
     if (!votes[i].is_reporter) stored.run += kCopySuffix;
     for (const NoticeUpdate& update : updates) {
       const NoticeReply& reply = update.replies[i];
-      if (votes[i].is_reporter ? reply.is_copy : reply.reporter == candidate)
+      const bool has_candidate = reply.reporter == candidate;
+      const bool needs_correction = votes[i].is_reporter ? reply.is_copy : has_candidate;
+      if (needs_correction)
         corrections[update.server_index].push_back(correction_of(requests[i], stored));
     }
   }

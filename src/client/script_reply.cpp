@@ -36,9 +36,9 @@ store::ParsedReply parse_script_reply(const redis::Url& url, const store::LeaseP
   } else if (parsed.outcome.reply_code == core::ReplyCode::invalid_record &&
              reply.elements.size() == 1) {  // a longer reply has the server's own error text
     const bool in_archive = code == store::scripts::Code::invalid_archive;
-    parsed.outcome.reason =
-        store::invalid_record_text(in_archive ? store::archive_key(lease.key, lease.occurrence)
-                                              : store::occurrence_key(lease.key));
+    const std::string key = in_archive ? store::archive_key(lease.key, lease.occurrence)
+                                       : store::occurrence_key(lease.key);
+    parsed.outcome.reason = store::invalid_record_text(key);
   } else if ((request.reads_starts || request.start) && redis::is_key_denied(reply.text)) {
     parsed.outcome.reason += " (an occurrence also requires the key '" +
                              printable(store::occurrence_key(lease.key)) + "')";

@@ -112,7 +112,8 @@ std::optional<Redirect> parse_redirect(const Reply& reply, const Endpoint& from)
   if (!to) return std::nullopt;
 
   Redirect redirect{.to = *to, .is_ask = code == "ASK"};
-  if (text.substr(0, text.rfind(':')) == "?") redirect.unresolved_slot = std::atoll(slot.c_str());
+  const std::string_view host = text.substr(0, text.rfind(':'));
+  if (host == "?") redirect.unresolved_slot = std::atoll(slot.c_str());
   return redirect;
 }
 

@@ -190,9 +190,9 @@ void Connection::on_ready(os::Readiness readiness) {
     loop_.unwatch(fd_);
   }
 
-  if (!events_.connected && events_.replies.empty() && events_.messages.empty() && !events_.error) {
-    return;
-  }
+  const bool has_events =
+      events_.connected || !events_.replies.empty() || !events_.messages.empty() || events_.error;
+  if (!has_events) return;
   const Listener listener = listener_;
   listener(std::exchange(events_, Events()));  // may destroy this
 }

@@ -78,7 +78,8 @@ class ForkedLookup : public Lookups::Lookup {
     ::kill(-child_.pid, SIGKILL);
     child_.kill();
     child_.wait();
-    std::erase(children_, std::exchange(child_.pid, 0));
+    std::erase(children_, child_.pid);
+    child_.pid = 0;
   }
 
   os::EventLoop& loop_;
@@ -96,8 +97,10 @@ constexpr char kTransientTag = '?';
 
 std::string find(const std::string& host, std::uint16_t port) {
   const Result<std::vector<os::Address>> found = os::find_addresses(host, port);
-  if (!found.ok())
-    return (found.error().transient ? kTransientTag : kErrorTag) + found.error().message;
+  if (!found.ok()) {
+    const char tag = found.error().transient ? kTransientTag : kErrorTag;
+    return tag + found.error().message;
+  }
 
   const std::vector<os::Address>& addresses = found.value();
   std::string text(1, kSuccessTag);
@@ -145,7 +148,8 @@ std::string fetch(const PasswordSource& source, const os::InheritedSignals& sign
   if (::chdir(source.directory.c_str()) != 0 && current_directory().empty()) os::detach_cwd();
 
   const Result<std::string> password = read_password(source);
-  return password.ok() ? kSuccessTag + password.value() : kErrorTag + password.error().message;
+  if (!password.ok()) return kErrorTag + password.error().message;
+  return kSuccessTag + password.value();
 }
 
 Result<std::string> parse_password(const std::string& text) {

@@ -228,8 +228,8 @@ Failure classify_error(std::string_view error, bool password_withheld) {
   const ErrorRow* const row = find_row(error);
   if (row == nullptr) return failed(std::move(reason));
 
-  const std::string_view remedy =
-      row->remedy == kPasswordRemedy && password_withheld ? kNestedPasswordRemedy : row->remedy;
+  std::string_view remedy = row->remedy;
+  if (remedy == kPasswordRemedy && password_withheld) remedy = kNestedPasswordRemedy;
   if (!remedy.empty()) reason += " (" + std::string(remedy) + ")";
   return {row->kind, std::move(reason), row->transient, row->cause};
 }
@@ -323,10 +323,9 @@ std::optional<Failure> check_select_reply(const Reply& reply) {
   }
 
   const bool unsupported = reply.text.starts_with("ERR unknown command");
-  const Failure failure =
-      misconfigured(server_error_text(reply.text) +
-                    (unsupported ? " (the server has no databases; it may be a Sentinel)"
-                                 : " (check the database number in the URL)"));
+  const char* const hint = unsupported ? " (the server has no databases; it may be a Sentinel)"
+                                       : " (check the database number in the URL)";
+  const Failure failure = misconfigured(server_error_text(reply.text) + hint);
   const bool is_known = is_command_unavailable(reply.text) ||
                         has_any_phrase(reply.text, {"db index", "out of range"});
   return is_known ? failure : unproven(failure);
@@ -384,7 +383,8 @@ Failure refused(std::string_view reason) {
 }
 
 Failure unproven(Failure failure) {
-  failure.is_unproven = failure.transient = true;
+  failure.is_unproven = true;
+  failure.transient = true;
   return failure;
 }
 

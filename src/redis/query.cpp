@@ -37,7 +37,11 @@ std::string Query::pending() const {
 void Query::on_events(const Session::Events& events) {
   if (events.ready) {
     certificate_ends_ = session_->certificate_expiry();
-    batch_.empty() ? next_batch({}) : send_batch();
+    if (batch_.empty()) {
+      next_batch({});
+    } else {
+      send_batch();
+    }
   }
 
   for (const Reply& reply : events.replies) {

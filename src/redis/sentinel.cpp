@@ -25,6 +25,21 @@ std::optional<Endpoint> parse_master_address(const Reply& reply) {
   return Endpoint{.host = host, .port = *port};
 }
 
+void add_sentinel_failure(Failure& all, const Failure& failure, const Query& query) {
+  // One retryable failure makes the whole result retryable.
+  if (all.reason.empty()) all.kind = failure.kind;
+  if (failure.is_unproven) {
+    all.is_unproven = true;
+  } else if (failure.is_retryable()) {
+    all.kind = Failure::Kind::no_reply;
+  }
+  if (failure.transient) all.transient = true;
+
+  const std::string reason = failure.reason.empty() ? query.pending() : failure.reason;
+  if (!all.reason.empty()) all.reason += ", ";
+  all.reason += fmt::format("Sentinel {}: {}", query.node().display(), reason);
+}
+
 }  // namespace
 
 SessionOptions sentinel_session_options(const Url& url, const SentinelCredentials& credentials) {
@@ -155,18 +170,7 @@ Sentinels::Found Sentinels::found() const {
   Found found;
   for (const Vote& vote : votes_) {
     if (!vote.master) {
-      // One retryable failure makes the whole result retryable.
-      std::string& all = found.failure.reason;
-      if (all.empty()) found.failure.kind = vote.failure.kind;
-      if (vote.failure.is_unproven) {
-        found.failure.is_unproven = true;
-      } else if (vote.failure.is_retryable()) {
-        found.failure.kind = Failure::Kind::no_reply;
-      }
-      if (vote.failure.transient) found.failure.transient = true;
-      const std::string& reason = vote.failure.reason;
-      all += fmt::format("{}Sentinel {}: {}", all.empty() ? "" : ", ", vote.query->node().display(),
-                         reason.empty() ? vote.query->pending() : reason);
+      add_sentinel_failure(found.failure, vote.failure, *vote.query);
     } else if (std::ranges::find(found.masters, *vote.master) == found.masters.end()) {
       found.masters.push_back(*vote.master);
     }

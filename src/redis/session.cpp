@@ -236,8 +236,8 @@ void Session::on_events(Connection::Events events) {
       if (auto failure = check_setup_reply(setup, reply)) {
         return on_setup_failed(setup, std::move(*failure));
       }
-      session_events.role_denied = session_events.role_denied ||
-                                   (setup == SetupStep::role && reply.kind == Reply::Kind::error);
+      if (setup == SetupStep::role && reply.kind == Reply::Kind::error)
+        session_events.role_denied = true;
     }
     session_events.ready = setup_steps_.empty();
     if (session_events.ready) become_ready();

@@ -53,9 +53,10 @@ std::optional<Error> load_pem(std::string_view what, const std::string& path, Lo
   ::ERR_clear_error();
   const Result<LibraryFile> file = prepare_library_file(path);
   if (file.ok() && load(file.value().name.c_str()) == 1) return std::nullopt;
-  return Error{
-      fmt::format("{} {} cannot be used: {}", what, printable(path),
-                  file.ok() ? openssl_error_text(::ERR_peek_error()) : file.error().message)};
+
+  const std::string reason =
+      file.ok() ? openssl_error_text(::ERR_peek_error()) : file.error().message;
+  return Error{fmt::format("{} {} cannot be used: {}", what, printable(path), reason)};
 }
 
 // Common CA locations, because a static build also runs where OpenSSL's built-in paths are wrong.
@@ -82,10 +83,12 @@ std::vector<std::string> hash_links(const std::vector<std::string>& directories)
 /// After a failure, the error depth of `handshake` is the position of the rejected certificate.
 int verify_chain(X509_STORE* store, X509_STORE_CTX* handshake) {
   const OpenSslPtr<X509_STORE_CTX> copy(::X509_STORE_CTX_new());
-  if (!copy ||
-      ::X509_STORE_CTX_init(copy.get(), store, ::X509_STORE_CTX_get0_cert(handshake),
-                            ::X509_STORE_CTX_get0_untrusted(handshake)) != 1 ||
-      ::X509_VERIFY_PARAM_set1(::X509_STORE_CTX_get0_param(copy.get()),
+  if (!copy) return X509_V_ERR_OUT_OF_MEM;
+  if (::X509_STORE_CTX_init(copy.get(), store, ::X509_STORE_CTX_get0_cert(handshake),
+                            ::X509_STORE_CTX_get0_untrusted(handshake)) != 1) {
+    return X509_V_ERR_OUT_OF_MEM;
+  }
+  if (::X509_VERIFY_PARAM_set1(::X509_STORE_CTX_get0_param(copy.get()),
                                ::X509_STORE_CTX_get0_param(handshake)) != 1) {
     return X509_V_ERR_OUT_OF_MEM;
   }
@@ -150,10 +153,9 @@ Result<TrustStore> TrustStore::open(const TlsOptions& options) {
   TrustStore trust;
   if (!options.ca_directory.empty()) {
     if (hash_links({options.ca_directory}).empty()) {
-      const std::string problem =
-          ::access(options.ca_directory.c_str(), R_OK) == 0
-              ? "contains no certificate hash links; run: openssl rehash DIR"
-              : std::string("cannot be used: ").append(std::strerror(errno));
+      std::string problem = "contains no certificate hash links; run: openssl rehash DIR";
+      if (::access(options.ca_directory.c_str(), R_OK) != 0)
+        problem = fmt::format("cannot be used: {}", std::strerror(errno));
       return Error{fmt::format("--cacertdir: {} {}", printable(options.ca_directory), problem)};
     }
     trust.directories_ = {absolute_path(options.ca_directory)};
@@ -242,7 +244,9 @@ int TrustStore::verify(X509_STORE_CTX* handshake) {
   // Reload changed files, but not a pipe, because reading it again would block the event loop.
   if (!is_pipe(bundle_)) load(bundle_);
   const int result = verify_chain(store_.get(), handshake);
-  if (result == X509_V_OK || !bundle_.empty() || !load_system_bundle()) return result;
+  if (result == X509_V_OK || !bundle_.empty()) return result;
+
+  if (!load_system_bundle()) return result;
   return verify_chain(store_.get(), handshake);
 }
 
@@ -332,15 +336,19 @@ std::optional<Failure> TlsSession::failure(bool has_replied) const {
   if (result != X509_V_OK) {
     const bool is_date_error =
         result == X509_V_ERR_CERT_HAS_EXPIRED || result == X509_V_ERR_CERT_NOT_YET_VALID;
-    return refused(fmt::format(
-        "the server certificate is not trusted: {}{}; {}",
-        is_date_error && is_ca_rejected_ ? "its CA " : "", ::X509_verify_cert_error_string(result),
+    const char* const subject = is_date_error && is_ca_rejected_ ? "its CA " : "";
+    const char* const remedy =
         is_date_error ? "renew it or correct the clock"
-                      : "specify its CA with --cacert, in one file with any intermediate CAs"));
+                      : "specify its CA with --cacert, in one file with any intermediate CAs";
+    return refused(fmt::format("the server certificate is not trusted: {}{}; {}", subject,
+                               ::X509_verify_cert_error_string(result), remedy));
   }
 
   // A write may have failed before the alert that explains it was read.
-  if (char next = 0; !has_replied && ::SSL_is_init_finished(ssl_) == 1) ::SSL_peek(ssl_, &next, 1);
+  if (!has_replied && ::SSL_is_init_finished(ssl_) == 1) {
+    char next = 0;
+    ::SSL_peek(ssl_, &next, 1);
+  }
   const unsigned long error = ::ERR_peek_last_error();
   const int reason = error == 0 || ERR_SYSTEM_ERROR(error) ? 0 : ERR_GET_REASON(error);
 

@@ -386,9 +386,11 @@ std::string Url::address() const {
   std::ranges::sort(nodes);
 
   std::string text = tls ? "rediss" : "redis";
-  if (kind != Kind::server) text += kind == Kind::sentinel ? "+sentinel" : "+cluster";
+  if (kind == Kind::sentinel) text += "+sentinel";
+  if (kind == Kind::cluster) text += "+cluster";
   for (std::size_t i = 0; i < nodes.size(); ++i) text += (i == 0 ? "://" : ",") + nodes[i];
-  return kind == Kind::sentinel ? text + "/" + printable(master, 255) : text;
+  if (kind == Kind::sentinel) text += "/" + printable(master, 255);
+  return text;
 }
 
 std::string with_database(const std::string& name, std::uint32_t db) {
@@ -413,9 +415,9 @@ Result<Url> parse_url(std::string_view text) {
   const std::size_t space = text.find(' ');
   if (space != std::string_view::npos) {
     const bool several = text.find("://", space) != std::string_view::npos;
-    return bad_url(
-        several ? "more than one URL; repeat -r for each server" : "a space must be encoded as %20",
-        kSchemes.front().example);
+    const char* const problem =
+        several ? "more than one URL; repeat -r for each server" : "a space must be encoded as %20";
+    return bad_url(problem, kSchemes.front().example);
   }
 
   if (const Scheme* const scheme = find_scheme(text)) {
@@ -426,19 +428,23 @@ Result<Url> parse_url(std::string_view text) {
     return url;
   }
 
+  const bool has_scheme = text.find("://") != std::string_view::npos;
   return bad_url(
       "it must begin with redis://, rediss:// (TLS), unix://, redis+sentinel:// or "
       "redis+cluster://",
-      text.find("://") == std::string_view::npos ? "redis://localhost:6379"
-                                                 : kSchemes.front().example);
+      has_scheme ? kSchemes.front().example : "redis://localhost:6379");
 }
 
 std::vector<std::string_view> find_url_passwords(std::string_view text) {
   std::vector<std::string_view> passwords;
   while (!text.empty()) {
     const std::optional<std::string_view> password = password_after_delimiter(text);
-    if (password) passwords.push_back(*password);
-    text = {password ? password->end() : text.begin() + 1, text.end()};
+    if (password) {
+      passwords.push_back(*password);
+      text = {password->end(), text.end()};
+    } else {
+      text.remove_prefix(1);
+    }
   }
   return passwords;
 }
