@@ -68,7 +68,8 @@ Result<FieldValues> parse_weekdays(std::string_view text) {
   if (text.ends_with(',')) text.remove_suffix(1);
   FieldValues values;
   for (const std::string_view item : split_at(text, ",")) {
-    const auto [from, to] = split_once(item, item.find('-') == std::string_view::npos ? ".." : "-");
+    const bool has_dash = item.find('-') != std::string_view::npos;
+    const auto [from, to] = split_once(item, has_dash ? "-" : "..");
     const std::optional<std::size_t> first = find_weekday(from);
     const std::optional<std::size_t> last = find_weekday(to.value_or(from));
     if (!first || !last)
@@ -127,9 +128,12 @@ std::optional<Error> parse_component(std::string_view text, FieldIndex index, Fi
 
   // Set `is_wildcard` only so that canonical_text() uses the usual cron spelling; no time changes.
   field.is_wildcard = text == "*" || text.starts_with("0/") || text.starts_with("00/");
-  field.values = text == "*" ? syntax.all_values() : FieldValues();
-  if (text == "*") return std::nullopt;
+  if (text == "*") {
+    field.values = syntax.all_values();
+    return std::nullopt;
+  }
 
+  field.values = FieldValues();
   for (const std::string_view item : split_at(text, ",")) {
     const Result<FieldValues> values = parse_numbers(item, syntax, field.counts_from_end);
     if (!values)
@@ -144,7 +148,8 @@ std::optional<Error> parse_date(std::string_view text, Fields& fields) {
   const std::vector<std::string_view> parts = split_at(text, "-~");
   const std::size_t tilde = text.find('~');
   const bool from_end = tilde != std::string_view::npos;
-  if (parts.size() < 2 || parts.size() > 3 || (from_end && tilde != text.find_last_of("-~")))
+  const bool has_misplaced_tilde = from_end && tilde != text.find_last_of("-~");
+  if (parts.size() < 2 || parts.size() > 3 || has_misplaced_tilde)
     return Error{fmt::format("{} is not a date; {}", quote(text), kUseCalendar)};
   if (parts.size() == 3 && parts[0] != "*") {
     return Error{
@@ -181,20 +186,25 @@ std::optional<Error> parse_time_of_day(std::string_view text, Fields& fields) {
 Result<Expression> parse_words(std::span<const std::string_view> words) {
   const auto take = [&words](bool is_present, std::string_view otherwise) {
     if (!is_present) return otherwise;
-    return std::exchange(words, words.subspan(1)).front();
+    const std::string_view word = words.front();
+    words = words.subspan(1);
+    return word;
   };
 
-  const Result<FieldValues> weekdays = parse_weekdays(take(is_letter(words[0][0]), "Mon..Sun"));
+  const bool has_weekdays = is_letter(words[0][0]);
+  const Result<FieldValues> weekdays = parse_weekdays(take(has_weekdays, "Mon..Sun"));
   if (!weekdays) return weekdays.error();
 
   // Mark the weekday as a wildcard, so that both it and the date must match, as in systemd.
   Fields fields;
   fields[kWeekdayField] = {.values = weekdays.value(), .is_wildcard = true};
 
-  const std::string_view date =
-      take(!words.empty() && words[0].find(':') == std::string_view::npos, "*-*");
+  const bool has_date = !words.empty() && words[0].find(':') == std::string_view::npos;
+  const std::string_view date = take(has_date, "*-*");
   if (const auto error = parse_date(date, fields)) return *error;
-  if (const auto error = parse_time_of_day(take(!words.empty(), "00:00"), fields)) return *error;
+
+  const std::string_view time = take(!words.empty(), "00:00");
+  if (const auto error = parse_time_of_day(time, fields)) return *error;
   if (!words.empty())
     return Error{fmt::format("unexpected {} after the time; {}", quote(words[0]), kUseCalendar)};
 

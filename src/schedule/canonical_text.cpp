@@ -31,8 +31,11 @@ class FieldWriter {
     std::string text;
     while (begin < values_.size()) {
       const auto [count, step] = progression(begin);
-      const bool is_range = count >= (step == 1 ? 3U : 4U);
-      text += (text.empty() ? "" : ",") + std::to_string(values_[begin]);
+      const std::size_t min_range_count = step == 1 ? 3 : 4;
+      const bool is_range = count >= min_range_count;
+
+      if (!text.empty()) text += ",";
+      text += std::to_string(values_[begin]);
       if (is_range) text += dash + std::to_string(values_[begin + count - 1]);
       if (is_range && step > 1) text += "/" + std::to_string(step);
       begin += is_range ? count : 1;
@@ -45,13 +48,16 @@ class FieldWriter {
     const std::string start = has_minimum() ? "*" : std::to_string(values_.front());
     if (is_open_range()) return fmt::format("{}/{}", start, progression(0).step);
     // Begin with a step as large as the field, which selects only the first value: `*/60,5,7`.
-    return fmt::format("{}/{}{}{}", start, syntax_.size(), values_.size() > 1 ? "," : "", list(1));
+    std::string text = fmt::format("{}/{}", start, syntax_.size());
+    if (values_.size() > 1) text += "," + list(1);
+    return text;
   }
 
   /// The more common of wildcard() and list(), for a field in which both mean the same.
   std::string usual() const {
     const bool is_regular = values_.size() > 2 || syntax_.size() == 2 * progression(0).step;
-    return has_minimum() && is_open_range() && is_regular ? wildcard() : list();
+    if (has_minimum() && is_open_range() && is_regular) return wildcard();
+    return list();
   }
 
   std::string calendar() const { return is_full() ? "*" : list(0, ".."); }
@@ -136,17 +142,19 @@ std::string calendar_text(const Fields& fields) {
   std::string weekdays;
   for (std::size_t day = 1; day <= kWeekdays.size(); ++day) {
     if (!fields[kWeekdayField].values[day % 7]) continue;
-    weekdays += fmt::format("{}{}", weekdays.empty() ? "" : ",", kWeekdays.at(day % 7));
+    if (!weekdays.empty()) weekdays += ",";
+    weekdays += kWeekdays.at(day % 7);
   }
+  const std::string prefix = FieldWriter(fields, kWeekdayField).is_full() ? "" : weekdays + " ";
 
   const auto values = [&fields](FieldIndex index) { return FieldWriter(fields, index).calendar(); };
   const auto two_digits = [](const std::string& text) {
     return text.size() == 1 && text != "*" ? "0" + text : text;
   };
-  return fmt::format(
-      "{}*-{}{}{} {}:{}", FieldWriter(fields, kWeekdayField).is_full() ? "" : weekdays + " ",
-      values(kMonthField), fields[kDayField].counts_from_end ? '~' : '-', values(kDayField),
-      two_digits(values(kHourField)), two_digits(values(kMinuteField)));
+  const char day_separator = fields[kDayField].counts_from_end ? '~' : '-';
+  return fmt::format("{}*-{}{}{} {}:{}", prefix, values(kMonthField), day_separator,
+                     values(kDayField), two_digits(values(kHourField)),
+                     two_digits(values(kMinuteField)));
 }
 
 }  // namespace

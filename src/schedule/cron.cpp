@@ -73,7 +73,7 @@ bool consists_of(std::string_view text, std::string_view characters) {
 std::string normalize_blanks(std::string_view text) {
   std::string result(text);
   for (const std::string_view blank : kOtherBlanks) {
-    for (std::size_t at = 0; (at = result.find(blank, at)) != std::string::npos;)
+    for (std::size_t at = result.find(blank); at != std::string::npos; at = result.find(blank, at))
       result.replace(at, blank.size(), " ");
   }
   return result;

@@ -123,8 +123,8 @@ std::string format_id(const Expression& expression, const Match& match) {
   const CivilTime utc = to_civil(match.due, Seconds(0));
   if (expression.matches_every_hour()) return format_civil(utc) + 'Z';
   if (!match.second_pass) return format_civil(match.local);
-  return format_civil(match.local) + (match.local < utc ? '-' : '+') +
-         format_clock(match.local - utc);
+  const char sign = match.local < utc ? '-' : '+';
+  return format_civil(match.local) + sign + format_clock(match.local - utc);
 }
 
 }  // namespace

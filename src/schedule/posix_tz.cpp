@@ -61,8 +61,9 @@ bool skip_date(std::string_view& text) {
 
 /// Skips the rule for the start or end of daylight saving time: `,DATE[/TIME]`.
 bool skip_rule(std::string_view& text) {
-  return skip_char(text, ',') && skip_date(text) &&
-         (!skip_char(text, '/') || skip_time(text, kMaxRuleHours));
+  if (!skip_char(text, ',') || !skip_date(text)) return false;
+  if (!skip_char(text, '/')) return true;
+  return skip_time(text, kMaxRuleHours);
 }
 
 }  // namespace
@@ -72,7 +73,8 @@ bool is_posix_tz(std::string_view text) {
   if (text.empty()) return true;
 
   if (!skip_abbreviation(text)) return false;
-  if (!text.empty() && !text.starts_with(',') && !skip_time(text, kMaxOffsetHours)) return false;
+  const bool has_dst_offset = !text.empty() && !text.starts_with(',');
+  if (has_dst_offset && !skip_time(text, kMaxOffsetHours)) return false;
   if (text.empty()) return true;
 
   const bool has_start = skip_rule(text);

@@ -35,9 +35,8 @@ Comparison compare_schedules(std::string_view a, std::string_view b) {
   const Result<ParsedSchedule> first = parse_schedule(a);
   const Result<ParsedSchedule> second = parse_schedule(b);
   if (!first || !second) return Comparison::unknown;
-  return first.value().expression.has_same_times(second.value().expression)
-             ? Comparison::same_times
-             : Comparison::different_times;
+  const bool is_same = first.value().expression.has_same_times(second.value().expression);
+  return is_same ? Comparison::same_times : Comparison::different_times;
 }
 
 }  // namespace redlock::schedule

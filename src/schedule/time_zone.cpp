@@ -25,8 +25,8 @@ Result<std::string> system_zone() {
 
   // Without tzdata, a system that uses UTC has either no file or a dangling link to UTC.
   const std::string target = read_symlink(kSystemZoneFile);
-  if (target.empty() ? ::access(kSystemZoneFile, F_OK) != 0 : target.ends_with("/UTC"))
-    return std::string(kUtcRule);
+  const bool has_no_file = target.empty() && ::access(kSystemZoneFile, F_OK) != 0;
+  if (has_no_file || target.ends_with("/UTC")) return std::string(kUtcRule);
   return Error{fmt::format("cannot read the system time zone ({}: {}); {}, or set CRON_TZ",
                            kSystemZoneFile, file.error().message, missing_zone_remedy())};
 }

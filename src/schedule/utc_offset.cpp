@@ -21,7 +21,11 @@ Transition find_transition(const UtcOffset& utc_offset, WallTime low, WallTime h
   const Seconds after = utc_offset(high);
   while (before != after && high - low > Seconds(1)) {
     const WallTime middle = low + (high - low) / 2;
-    (utc_offset(middle) == before ? low : high) = middle;
+    if (utc_offset(middle) == before) {
+      low = middle;
+    } else {
+      high = middle;
+    }
   }
   return {high, before, after};
 }

@@ -22,7 +22,8 @@ constexpr const char* kSystemZoneNameFile = "/etc/timezone";
 /// The absolute `path` with all symbolic links resolved; empty on failure.
 std::string resolved_path(const std::string& path) {
   std::array<char, PATH_MAX> resolved{};
-  return ::realpath(path.c_str(), resolved.data()) != nullptr ? resolved.data() : "";
+  if (::realpath(path.c_str(), resolved.data()) == nullptr) return "";
+  return resolved.data();
 }
 
 /// The part of `path` below a tzdata directory; empty if it is in none.
@@ -31,9 +32,14 @@ std::string name_in_path(std::string_view path) {
   constexpr std::string_view kDuplicates = "posix/";
   const std::string installed = zone_path("");
   const std::size_t at = path.rfind(kDirectory);
-  if (!path.starts_with(installed) && at == std::string_view::npos) return "";
+  if (path.starts_with(installed)) {
+    path.remove_prefix(installed.size());
+  } else if (at != std::string_view::npos) {
+    path.remove_prefix(at + kDirectory.size());
+  } else {
+    return "";
+  }
 
-  path.remove_prefix(path.starts_with(installed) ? installed.size() : at + kDirectory.size());
   if (path.starts_with(kDuplicates)) path.remove_prefix(kDuplicates.size());
   return std::string(path);
 }

@@ -75,7 +75,8 @@ std::optional<HistoryEntry> parse_run(std::string_view line, Duration clock) {
   if (!origin) return std::nullopt;
   run.origin = std::move(*origin);
 
-  if (std::exchange(run.origin.user, {}) == kBreakMark) {
+  const std::string user = std::exchange(run.origin.user, {});
+  if (user == kBreakMark) {
     run.broken_by = std::exchange(run.origin.note, {});
   } else if (run.state == RunState::broken || (run.state == RunState::lost && run.lost_lock)) {
     // The lock was broken by an unknown user. `lost!` proves that too: only --break leads to it.
@@ -148,7 +149,8 @@ redis::Command record_unknown_command(const LockKey& key, HistoryKey which,
 
 std::optional<core::PastRun> parse_previous_run(std::string_view text) {
   const std::optional<Duration> clock = take_ms(text);
-  const std::optional<HistoryEntry> run = clock ? parse_run(text, *clock) : std::nullopt;
+  if (!clock) return std::nullopt;
+  const std::optional<HistoryEntry> run = parse_run(text, *clock);
   if (!run) return std::nullopt;
   return core::PastRun{.id = run->id,
                        .age = run->start_age(),

@@ -106,7 +106,8 @@ std::string_view without_archive_part(std::string_view text) {
   if (mark == std::string_view::npos) return text;
   const std::string_view digits = text.substr(mark + kArchiveMark.size());
   const std::uint32_t number = parse_integer<std::uint32_t>(digits).value_or(kArchives);
-  return number < kArchives && digits == std::to_string(number) ? text.substr(0, mark) : text;
+  const bool is_archive = number < kArchives && digits == std::to_string(number);
+  return is_archive ? text.substr(0, mark) : text;
 }
 
 /// The lock under `prefix` for a `text` such as `{KEY}:pause{KEY}` or `{KEY}:archive/7`.

@@ -288,9 +288,8 @@ Outcome held_by(ReplyCode reply_code, const Reply& pttl, const Reply& holder) {
   outcome.holder.is_running = parsed && !parsed->finished;
   outcome.holder.is_retained = parsed && parsed->finished;
   outcome.holder.notifies_next = parsed.has_value() || is_reservation(outcome.holder.token);
-  outcome.holder.id = outcome.holder.notifies_next
-                          ? outcome.holder.token.substr(0, outcome.holder.token.find('.'))
-                          : outcome.holder.token;
+  const std::string& token = outcome.holder.token;
+  outcome.holder.id = outcome.holder.notifies_next ? token.substr(0, token.find('.')) : token;
   return outcome;
 }
 
@@ -331,6 +330,13 @@ ParsedReply parse_held(const Reply& reply) {
   return {std::move(outcome)};
 }
 
+std::string describe_uptime(std::int64_t uptime) {
+  if (uptime >= 0) return fmt::format("the server started {}s ago", uptime);
+  // The uptime can be negative, because the server computes it from its wall clock.
+  return fmt::format("the server's clock was set back by at least {} since it started",
+                     printable(Duration() - Duration::seconds(uptime)));
+}
+
 ParsedReply parse_acquire(Code code, const Reply& reply) {
   const bool has_previous_run = has_types(reply, {kInteger, kText, kText, kText});
   if (code == Code::ok && (has_previous_run || has_types(reply, {kInteger, kText, kText}))) {
@@ -360,12 +366,7 @@ ParsedReply parse_acquire(Code code, const Reply& reply) {
   }
 
   if (code == Code::below_min_uptime && has_types(reply, {kInteger, kInteger})) {
-    const std::int64_t uptime = reply.elements[1].integer;
-    // The uptime can be negative, because the server computes it from its wall clock.
-    const std::string cause =
-        uptime < 0 ? fmt::format("the server's clock was set back by at least {} since it started",
-                                 printable(Duration() - Duration::seconds(uptime)))
-                   : fmt::format("the server started {}s ago", uptime);
+    const std::string cause = describe_uptime(reply.elements[1].integer);
     return {make_outcome(ReplyCode::below_min_uptime,
                          cause + ", so --min-uptime excludes it from the quorum")};
   }
@@ -437,11 +438,11 @@ Command script_command(const LeaseParameters& lease, const Request& request) {
       if (request.history_only) return call_record_end(values);
       if (!request.hand_over)
         return request.start ? call_release_once(values) : call_release(values);
-      return request.start || request.notifies_all ? call_release_once_and_notify(values)
-                                                   : call_release_and_notify(values);
+      if (request.start || request.notifies_all) return call_release_once_and_notify(values);
+      return call_release_and_notify(values);
     case RequestKind::queue:
-      return lease.has_slots() && !request.reads_pause() ? call_queue_for_slots(values)
-                                                         : call_queue(values);
+      if (lease.has_slots() && !request.reads_pause()) return call_queue_for_slots(values);
+      return call_queue(values);
   }
   RR_UNREACHABLE();
 }
@@ -457,12 +458,16 @@ std::string occurrence_channel(const LeaseParameters& lease) {
 
 bool drop_optional_key(Request& request) {
   if (request.kind == RequestKind::renew) {
-    return !request.start && std::exchange(request.fence, {}) != FencingToken();
+    if (request.start || request.fence == FencingToken()) return false;
+    request.fence = FencingToken();
+    return true;
   }
 
   if (std::exchange(request.hand_over, false)) return true;
   if (request.kind == RequestKind::release && request.start) {
-    return !std::exchange(request.start_only, true) || std::exchange(request.archives, false);
+    if (request.start_only) return std::exchange(request.archives, false);
+    request.start_only = true;
+    return true;
   }
 
   if (request.kind == RequestKind::acquire && request.history == HistoryKey::none &&

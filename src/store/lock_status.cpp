@@ -16,8 +16,8 @@ Duration remaining_from(std::int64_t pttl) {
 }
 
 bool LockStatus::is_running(std::string_view run) const {
-  const std::optional<Holder> origin =
-      holder.starts_with(run) ? parse_holder(holder) : std::nullopt;
+  if (!holder.starts_with(run)) return false;
+  const std::optional<Holder> origin = parse_holder(holder);
   return origin && !origin->finished;
 }
 

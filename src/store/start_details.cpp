@@ -14,7 +14,8 @@ namespace {
 std::optional<std::int64_t> parse_stored_number(std::string_view text) {
   constexpr std::int64_t kLimit = std::int64_t{1} << 48U;
   const std::optional<std::int64_t> number = parse_integer<std::int64_t>(text);
-  return number && *number > -kLimit && *number < kLimit ? number : std::nullopt;
+  if (!number || *number <= -kLimit || *number >= kLimit) return std::nullopt;
+  return number;
 }
 
 }  // namespace
@@ -38,7 +39,9 @@ std::string with_details(const std::string& token, const StartDetails& details) 
 
   std::string result = without_note(token);
   // Inserts the note before the final :PID:SINCE.
-  if (!text.empty()) result.insert(result.rfind(':', result.rfind(':') - 1), " [" + text + "]");
+  const std::size_t before_since = result.rfind(':');
+  const std::size_t before_pid = result.rfind(':', before_since - 1);
+  if (!text.empty()) result.insert(before_pid, " [" + text + "]");
   return result;
 }
 

@@ -35,8 +35,13 @@ std::optional<std::int64_t> take_last_number(std::string_view& text) {
 /// Like printable(), and also escapes the characters in `reserved`.
 std::string escaped_field(std::string_view text, std::string_view reserved, std::size_t limit) {
   std::string escaped;
-  for (const char c : text)
-    escaped += reserved.find(c) == std::string_view::npos ? std::string(1, c) : escaped_byte(c);
+  for (const char c : text) {
+    if (reserved.find(c) == std::string_view::npos) {
+      escaped += c;
+    } else {
+      escaped += escaped_byte(c);
+    }
+  }
   return printable(escaped, limit);
 }
 
@@ -94,10 +99,8 @@ std::optional<Holder> parse_holder(std::string_view token) {
   if (at == std::string_view::npos || at < kRunIdDigits + 2) return std::nullopt;
   const std::string_view attempt = token.substr(kRunIdDigits + 1, at - kRunIdDigits - 1);
   const std::string_view run_id = token.substr(0, kRunIdDigits);
-  if (!std::all_of(run_id.begin(), run_id.end(), is_hex_digit) || token[kRunIdDigits] != '.' ||
-      !std::all_of(attempt.begin(), attempt.end(), is_digit)) {
-    return std::nullopt;
-  }
+  if (!std::ranges::all_of(run_id, is_hex_digit) || token[kRunIdDigits] != '.') return std::nullopt;
+  if (!std::ranges::all_of(attempt, is_digit)) return std::nullopt;
 
   std::optional<Holder> holder = parse_origin(token.substr(at + 1));
   if (holder) holder->finished = finished;
