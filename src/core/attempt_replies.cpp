@@ -67,14 +67,17 @@ std::size_t AttemptReplies::max_holder_count(const LeaseContext& context) const 
 
 bool AttemptReplies::is_held_by_other(const LeaseContext& context) const {
   if (max_holder_count(context) < context.quorum()) return false;
+  if (context.config.slots == 1) return true;
 
-  for (std::uint32_t slot = 0; context.config.slots > 1 && slot < context.config.slots; ++slot) {
+  for (std::uint32_t slot = 0; slot < context.config.slots; ++slot) {
     std::map<std::string, std::size_t> counts;
     std::size_t max_count = 0;
     for (std::size_t i = 0; i < answers_.size(); ++i) {
       const std::vector<std::string>& holders = context.servers[i].report().holder.slots;
-      if (has_replied(i) && slot < holders.size() && !holders[slot].empty())
-        max_count = std::max(max_count, ++counts[holders[slot]]);
+      if (!has_replied(i) || slot >= holders.size() || holders[slot].empty()) continue;
+      std::size_t& count = counts[holders[slot]];
+      ++count;
+      max_count = std::max(max_count, count);
     }
     if (max_count < context.quorum()) return false;
   }

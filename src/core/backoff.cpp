@@ -82,9 +82,9 @@ void Backoff::on_notified(const LeaseContext& context, const Notified& notificat
   queues_.at(notification.server.get()).has_notified = true;
   const std::size_t count =
       context.count([this](std::size_t i) { return queues_[i].has_notified; });
-  const Duration delay = count >= context.quorum() ? Duration()
-                                                   : std::clamp(vote_duration, kMinNotificationWait,
-                                                                kMaxNotificationWait);
+  Duration delay;
+  if (count < context.quorum())
+    delay = std::clamp(vote_duration, kMinNotificationWait, kMaxNotificationWait);
   notified_attempt_at_ = std::min(notified_attempt_at_, context.now + delay);
 }
 
@@ -115,14 +115,16 @@ void Backoff::plan(const LeaseContext& context, const AttemptReplies& replies,
   if (has_holder) {
     const TimePoint expiry = std::max(quorum_free_at(context, replies), began_);
     const Duration turns = turn_after_expiry(context.config.timing.ttl) * ahead;
-    next = std::min(next, expiry + turns + (expects_notification ? Duration() : jitter_));
+    const Duration jitter = expects_notification ? Duration() : jitter_;
+    next = std::min(next, expiry + turns + jitter);
   }
   next = std::min({next, notified_attempt_at_, standby_until_});
 
   // Give a quorum time to reply to `queue`: that shows our place, and whether the lock is now free.
   const std::size_t settled = context.count([&](std::size_t i) {
     const ServerState& server = context.servers[i];
-    return !(server.is_up() && server.pending() && server.pending()->kind == RequestKind::queue);
+    const bool is_joining = server.pending() && server.pending()->kind == RequestKind::queue;
+    return !server.is_up() || !is_joining;
   });
   if (settled < context.quorum())
     next = std::max(next, began_ + context.config.timing.node_timeout);
@@ -131,10 +133,11 @@ void Backoff::plan(const LeaseContext& context, const AttemptReplies& replies,
   next = std::max(next, throttled_until_);
 
   if (const TimePoint give_up_at = retry.give_up_at(); !give_up_at.is_never()) {
-    const TimePoint final_attempt =
-        give_up_at -
+    const Duration lead =
         std::clamp(retry.vote_duration() * 2, kMinFinalAttemptLead, kMaxFinalAttemptLead);
+    const TimePoint final_attempt = give_up_at - lead;
     if (began_ < final_attempt) next = std::min(next, final_attempt);
+
     // Plan an earlier attempt that confirms the holder, because the final one may be aborted. It is
     // not needed if the replies to the last attempt are still recent enough when the run gives up.
     const Duration max_age = max_evidence_age(context);

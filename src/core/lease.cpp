@@ -405,7 +405,8 @@ void Lease::on(const Tick&) {
   } else if (state_ == State::rolling_back || state_ == State::releasing) {
     release.send_due(context_, occurrence_);
     if (now() < release.deadline() && !is_release_settled()) return;
-    return state_ == State::releasing ? finish_releasing() : finish_rollback();
+    if (state_ == State::releasing) return finish_releasing();
+    finish_rollback();
   } else if (state_ == State::holding) {
     current_.renewal.send_due(context_, current_.keys);
   }

@@ -106,7 +106,11 @@ void ServerState::on_release_reply(const PendingRequest& request, ReplyCode code
   const bool is_for_last_key = request.attempt == key_attempt_;
   if (code == ReplyCode::invalid_record && is_for_last_key) may_have_key_ = false;
   if (!is_release_executed(code)) return;
-  if (is_for_last_key) may_have_key_ = in_history_ = false;
+
+  if (is_for_last_key) {
+    may_have_key_ = false;
+    in_history_ = false;
+  }
   if (request.start_state == Start::State::cancelled) may_have_start_ = false;
 }
 
@@ -165,7 +169,9 @@ void LeaseContext::record_reply(const CompletedRequest& reply) {
 
 std::optional<ServerIndex> LeaseContext::find_duplicate(std::size_t server) const {
   const std::string& id = servers[server].id();
-  for (std::size_t i = 0; i < servers.size() && !id.empty(); ++i) {
+  if (id.empty()) return std::nullopt;
+
+  for (std::size_t i = 0; i < servers.size(); ++i) {
     if (i != server && servers[i].id() == id) return ServerIndex(i);
   }
   return std::nullopt;

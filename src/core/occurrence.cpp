@@ -9,10 +9,13 @@ void merge(Starts& starts, const Starts& others) {
     const auto known = std::ranges::find(starts, other.run, &Start::run);
     if (known == starts.end()) {
       starts.push_back(other);
-    } else if (known->attempt < other.attempt ||
-               (known->attempt == other.attempt && known->state == Start::State::running)) {
-      *known = other;
+      continue;
     }
+
+    const bool is_later_attempt = known->attempt < other.attempt;
+    const bool may_have_ended =
+        known->attempt == other.attempt && known->state == Start::State::running;
+    if (is_later_attempt || may_have_ended) *known = other;
   }
 }
 

@@ -74,7 +74,8 @@ void Renewal::send_due(LeaseContext& context, const OwnKeys& keys) {
 
     last_round = round_;
     server.cancel_retry();
-    context.send(i, {.kind = key.is_ours ? RequestKind::renew : restore_kind(context, keys, i),
+    const RequestKind kind = key.is_ours ? RequestKind::renew : restore_kind(context, keys, i);
+    context.send(i, {.kind = kind,
                      .attempt = context.attempt,
                      .fence = keys.fence(),
                      .keep = std::max(hold_until_, now) - now});
@@ -167,7 +168,9 @@ void Renewal::on_disconnect(LeaseContext& context, const OwnKeys& keys, std::siz
 void Renewal::schedule_retry(LeaseContext& context, const OwnKeys& keys, std::size_t server) {
   ServerState& state = context.servers[server];
   const int max_doublings = state.report().reply_code == ReplyCode::held ? 2 : 8;
-  const int doublings = std::min(progress_[server].errors++, max_doublings);
+  const int doublings = std::min(progress_[server].errors, max_doublings);
+  ++progress_[server].errors;
+
   Duration delay = context.error_backoff();
   if (is_confirmed(context, keys, server)) delay = delay * (std::int64_t{1} << doublings);
 

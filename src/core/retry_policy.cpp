@@ -60,7 +60,8 @@ TimePoint RetryPolicy::give_up_at() const {
 }
 
 TimePoint RetryPolicy::backoff_limit() const {
-  return std::min(waits_ ? give_up_at_ : retry_by_.value_or(give_up_at_), fallback_at_);
+  const TimePoint limit = waits_ ? give_up_at_ : retry_by_.value_or(give_up_at_);
+  return std::min(limit, fallback_at_);
 }
 
 void RetryPolicy::count_attempt(Duration interval) {
@@ -84,7 +85,8 @@ void RetryPolicy::on_failure(const LeaseContext& context, const FailedAttempt& f
   if (retry == Retry::until_outage_limit) last = std::min(last, outage_deadline_);
   if (retry == Retry::briefly)
     last = std::min(last, std::max(outage_deadline_, failing_since_ + kBriefRetry));
-  retry_by_ = retry != Retry::never && now < last ? std::optional(last) : std::nullopt;
+  const bool retries = retry != Retry::never && now < last;
+  retry_by_ = retries ? std::optional(last) : std::nullopt;
 
   lacks_servers_ =
       !failure.had_quorum && (refusal_ == Refusal::unavailable || refusal_ == Refusal::unconfirmed);
@@ -93,7 +95,8 @@ void RetryPolicy::on_failure(const LeaseContext& context, const FailedAttempt& f
   recovered_at_ = is_outage ? TimePoint::never() : std::min(recovered_at_, now);
 
   if (breaks_tie(context, evidence)) {
-    skips_backoff_ = ++ties_ <= kMaxQuickTies && wins_tie(context, replies, keys);
+    ++ties_;
+    skips_backoff_ = ties_ <= kMaxQuickTies && wins_tie(context, replies, keys);
     return;
   }
 
@@ -174,8 +177,10 @@ Duration RetryPolicy::next_poll_interval(const LeaseContext& context, const Atte
   if (!waits_ && backoff > kMaxQuickBackoff)
     backoff = random_between(context.random, kMaxQuickBackoff / 2, kMaxQuickBackoff);
 
-  if (!breaks_tie(context, evidence))
-    return waits_for_servers(context.now) ? std::max(backoff, outage_backoff(context)) : backoff;
+  if (!breaks_tie(context, evidence)) {
+    if (waits_for_servers(context.now)) return std::max(backoff, outage_backoff(context));
+    return backoff;
+  }
   if (wins_tie(context, replies, keys)) return backoff;
 
   Duration round_trip = kMinTieRoundTrip;

@@ -95,14 +95,15 @@ void StopSequence::on(const RunnerGone&) {
 
 void StopSequence::on(const TreeStatus& status) {
   // Killed processes need CPU time to exit, so delay the next round by the duration of this one.
-  if (const TimePoint began = std::exchange(round_began_, TimePoint::never()); began <= now_) {
-    next_round_ = std::max(next_round_, now_ + (now_ - began));
-  }
+  if (round_began_ <= now_) next_round_ = std::max(next_round_, now_ + (now_ - round_began_));
+  round_began_ = TimePoint::never();
 
   // Finish once the session is empty. After a stop the whole tree must be empty, because any
   // remaining process could outlive the lease.
   const bool normal_exit = state_ == State::guarding || state_ == State::ending_leftovers;
-  if (normal_exit ? status.main_ended && status.session_empty : status.tree_empty) {
+  const bool session_ended = status.main_ended && status.session_empty;
+  const bool is_finished = normal_exit ? session_ended : status.tree_empty;
+  if (is_finished) {
     end_with(StopEffect::finish);
   } else if (state_ == State::guarding && status.main_ended) {
     handle_leftovers();
@@ -116,8 +117,9 @@ void StopSequence::on(const KillLeadTime& lead_time) {
 void StopSequence::handle_leftovers() {
   if (leftovers_since_.is_never()) leftovers_since_ = now_;
   const Duration delay = leftover_ == Leftover::wait ? kWaitReportDelay : kLeftoverDelay;
-  if (now_ - leftovers_since_ < delay || std::exchange(leftovers_reported_, true)) return;
+  if (now_ - leftovers_since_ < delay || leftovers_reported_) return;
 
+  leftovers_reported_ = true;
   effects_.push_back(StopEffect::report_leftovers);
   switch (leftover_) {
     case Leftover::wait:

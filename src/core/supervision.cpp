@@ -115,8 +115,8 @@ void Supervision::on(const GaveUp& gave_up) {
   verdict_ = {.ending = ending_of(gave_up)};
 
   const bool unusable = gave_up.why == Refusal::unavailable || gave_up.why == Refusal::denied;
-  if (!unusable || gave_up.seen_held || gave_up.late || !config_.runs_unlocked)
-    return finish(verdict_);
+  const bool may_start = config_.runs_unlocked && unusable && !gave_up.seen_held && !gave_up.late;
+  if (!may_start) return finish(verdict_);
 
   state_ = State::running;
   unlocked_ = true;
@@ -278,8 +278,9 @@ void Supervision::finish(Verdict verdict) {
 
 TimePoint Supervision::wakeup() const {
   const bool armed = has_command() && !max_run_reached_;
+  const TimePoint max_run = armed ? max_run_at_ : TimePoint::never();
   const TimePoint pending = state_ == State::running ? pending_.until : TimePoint::never();
-  return std::min({armed ? max_run_at_ : TimePoint::never(), guard_overdue_at(), pending});
+  return std::min({max_run, guard_overdue_at(), pending});
 }
 
 // --- signals and job control ---------------------------------------------------------------------
@@ -351,7 +352,8 @@ void Supervision::on(const SignalArrived& signal) {
     case State::releasing:
       // COMMAND has ended: the first signal is ignored, and the second one abandons the release.
       if (!requests_termination(signal.number) && signal.number != SIGHUP) break;
-      if (std::exchange(signalled_in_release_, true)) effects_.emplace_back(Abandon{});
+      if (signalled_in_release_) effects_.emplace_back(Abandon{});
+      signalled_in_release_ = true;
       break;
     case State::stopping:
       // Signals are forwarded during the grace period of --max-run, but not after a loss.

@@ -113,8 +113,10 @@ std::optional<FailedAttempt> check_occurrence(const Vote::View& in) {
       is_free || (in.replies.record_count() >= context.quorum() && paused_count(context) == 0);
 
   std::vector<std::string> holders;
-  for (std::size_t i = 0; i < context.servers.size() && !is_free; ++i) {
-    if (in.replies.has_replied(i)) holders.push_back(context.servers[i].report().holder.id);
+  if (!is_free) {
+    for (std::size_t i = 0; i < context.servers.size(); ++i) {
+      if (in.replies.has_replied(i)) holders.push_back(context.servers[i].report().holder.id);
+    }
   }
 
   const Starts starts = in.occurrence.other_starts(context, in.replies);
@@ -210,9 +212,10 @@ bool is_refused_by_server_counts(const Vote::View& in) {
 FailedAttempt explain_lost_vote(const Vote::View& in) {
   const LeaseContext& context = in.context;
   const auto count = [&](ReplyCode code) { return in.replies.reply_count(context, code); };
-  if (in.replies.max_holder_count(context) >= context.quorum())
-    return {in.replies.is_held_by_other(context) ? Refusal::held : Refusal::contended,
-            Retry::until_timeout};
+  if (in.replies.max_holder_count(context) >= context.quorum()) {
+    const Refusal why = in.replies.is_held_by_other(context) ? Refusal::held : Refusal::contended;
+    return {why, Retry::until_timeout};
+  }
 
   const std::size_t blocking = context.blocking_count();
   if (count(ReplyCode::misconfigured) >= blocking) return {Refusal::misconfigured, Retry::never};
@@ -298,15 +301,18 @@ VoteResult Vote::agree_on_fence(const Inputs& in) {
   for (std::size_t i = 0; i < context.servers.size(); ++i) {
     const ServerState& server = context.servers[i];
     const OwnKeys::Key& key = in.keys[i];
-    if (key.is_ours && key.counter >= fence && (key.has_start || !context.config.once)) {
+    const bool lacks_start = context.config.once && !key.has_start;
+    if (key.is_ours && key.counter >= fence && !lacks_start) {
       ++agreeing;
       continue;
     }
+
     if (key.is_ours && !server.pending() && raise_targets_[i] < fence) {
       raise_targets_[i] = fence;
       send_for_vote(in, i, RequestKind::renew);
     }
-    if ((server.pending() || !in.replies.has_replied(i)) && !server.report().overdue) ++outstanding;
+    const bool expects_reply = server.pending() || !in.replies.has_replied(i);
+    if (expects_reply && !server.report().overdue) ++outstanding;
   }
 
   if (agreeing + outstanding < context.quorum()) return kInconclusive;

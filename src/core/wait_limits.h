@@ -27,7 +27,8 @@ class WaitLimit {
   constexpr bool is_unlimited() const { return span_.is_infinite(); }
   /// The length of the wait; nullopt if there is none, or if it is unlimited.
   constexpr std::optional<Duration> span() const {
-    return is_none() || is_unlimited() ? std::nullopt : std::optional(span_);
+    if (is_none() || is_unlimited()) return std::nullopt;
+    return span_;
   }
   constexpr Source source() const { return source_; }
   /// Whether the wait is over after `elapsed`.
