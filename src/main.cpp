@@ -107,7 +107,8 @@ config::ProcessExit parse_and_dispatch(int argc, char** argv) {
   os::reserve_standard_descriptors();
 
   // Parse before blocking the signals, so that ^C can end the wait for a configuration from a pipe.
-  const std::vector<std::string> arguments(argv + (argc > 0 ? 1 : 0), argv + argc);
+  const int first = argc > 0 ? 1 : 0;
+  const std::vector<std::string> arguments(argv + first, argv + argc);
   const auto parsed = cli::parse_options(arguments, config::get_process_env);
 
   const os::InheritedSignals signals = os::block_signals();

@@ -42,7 +42,8 @@ Duration fraction_of_unit(std::string_view digits, std::int64_t unit_ns) {
   bool inexact = false;
   for (const char c : digits) {
     const int digit = c - '0';
-    inexact = inexact || (digit != 0 && (place == 0 || place % 10 != 0));
+    const bool is_place_exact = place != 0 && place % 10 == 0;
+    if (digit != 0 && !is_place_exact) inexact = true;
     place /= 10;
     ns += place * digit;
   }

@@ -42,7 +42,8 @@ std::string current_directory() {
 }
 
 std::string absolute_path(const std::string& path) {
-  const std::string cwd = path.starts_with('/') ? "" : current_directory();
+  if (path.starts_with('/')) return path;
+  const std::string cwd = current_directory();
   return cwd.empty() ? path : cwd + "/" + path;
 }
 
@@ -88,9 +89,9 @@ Result<std::string> read_small_file(const std::string& path, std::size_t max_byt
   std::string text;
   std::array<char, 4096> buffer{};
   for (;;) {
-    if (!wait_readable(file.get(), Duration()) &&
-        !wait_readable(file.get(), read_timeout(file.get())))
-      return Error{"timed out waiting for data"};
+    bool is_readable = wait_readable(file.get(), Duration());
+    if (!is_readable) is_readable = wait_readable(file.get(), read_timeout(file.get()));
+    if (!is_readable) return Error{"timed out waiting for data"};
 
     const ssize_t got = ::read(file.get(), buffer.data(), buffer.size());
     if (got < 0 && (errno == EINTR || errno == EAGAIN)) continue;
@@ -116,9 +117,11 @@ Result<LibraryFile> prepare_library_file(const std::string& path) {
   if (!content.ok()) return content.error();
 
   UniqueFd copy(::memfd_create("pipe", MFD_CLOEXEC));
+  if (!copy) return Error{std::strerror(errno)};
   const std::string& text = content.value();
-  const ssize_t written = copy ? ::write(copy.get(), text.data(), text.size()) : -1;
+  const ssize_t written = ::write(copy.get(), text.data(), text.size());
   if (written != static_cast<ssize_t>(text.size())) return Error{std::strerror(errno)};
+
   std::string name = "/proc/self/fd/" + std::to_string(copy.get());
   return LibraryFile{std::move(name), std::move(copy)};
 }

@@ -32,10 +32,11 @@ std::string json_string(std::string_view text) {
       json += '\\' + escaped_byte(text.front());
     } else if (special != std::string_view::npos) {
       json.append(1, '\\').append(1, kLetters[special]);
-    } else {
+    } else if (is_control(character.code_point)) {
       // Escape all control characters, because the output may be displayed on a terminal.
-      json += is_control(character.code_point) ? escape_code_point(character.code_point)
-                                               : std::string(text.substr(0, bytes));
+      json += escape_code_point(character.code_point);
+    } else {
+      json += text.substr(0, bytes);
     }
     text.remove_prefix(bytes);
   }

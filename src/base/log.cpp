@@ -78,7 +78,8 @@ Log::Log(std::string prefix, LogLevel max_level)
 Log::~Log() {
   using Clock = std::chrono::steady_clock;
   const Clock::time_point deadline = Clock::now() + kFlushTimeout;
-  while (!kept_errors_.empty() && !write_backlog() && errno == EAGAIN) {
+  while (!kept_errors_.empty()) {
+    if (write_backlog() || errno != EAGAIN) return;
     const auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline - Clock::now());
     if (left.count() <= 0) return;
     wait_for_stderr(left);
@@ -113,7 +114,8 @@ std::string Log::format_json(LogLevel level, std::string_view text) const {
 std::string Log::format_line(LogLevel level, std::string_view text) const {
   static constexpr const char* kSyslogPriorities[] = {"<3>", "<4>", "<6>", "<7>"};
   std::string line = to_journal_ ? kSyslogPriorities[static_cast<std::size_t>(level)] : "";
-  line += sanitize(name_ ? format_json(level, text) : prefix_ + std::string(text));
+  const std::string content = name_ ? format_json(level, text) : prefix_ + std::string(text);
+  line += sanitize(content);
 
   const std::size_t room = kMaxLineBytes - 1 - (status_shown_ ? kClearLine.size() : 0);
   line.resize(std::min(line.size(), room));
@@ -136,9 +138,11 @@ void Log::write(LogLevel level, std::string_view text) {
   const int saved_errno = errno;
 
   std::string line = format_line(level, text);
-  if (std::exchange(status_shown_, false)) line.insert(0, kClearLine);
+  if (status_shown_) line.insert(0, kClearLine);
+  status_shown_ = false;
 
-  if (!write_backlog() || !try_write(line)) {
+  const bool is_written = write_backlog() && try_write(line);
+  if (!is_written) {
     if (level == LogLevel::error) {
       kept_errors_.push_back(std::move(line));
     } else {
@@ -163,11 +167,14 @@ void Log::show_status(std::string_view text) {
 
   std::string line(kClearLine);
   if (!text.empty()) {
-    const std::string shown = sanitize(prefix_ + std::string(text));
+    std::string shown = sanitize(prefix_ + std::string(text));
     const std::size_t width = known ? window.ws_col - 1U : 79U;
-    // Truncate at a comma if possible, so that no value is shown partially.
-    const std::size_t comma = shown.size() > width ? shown.rfind(", ", width) : shown.size();
-    line += shown.substr(0, comma == std::string::npos ? width : comma);
+    if (shown.size() > width) {
+      // Truncate at a comma if possible, so that no value is shown partially.
+      const std::size_t comma = shown.rfind(", ", width);
+      shown.resize(comma == std::string::npos ? width : comma);
+    }
+    line += shown;
   }
 
   if (try_write(line)) status_shown_ = !text.empty();

@@ -28,14 +28,17 @@ std::string printable(std::string_view text, std::size_t limit) {
 
 std::string printable(Duration duration) {
   const std::int64_t ms = (duration + Duration::microseconds(500)).ms();
-  return ms % 1000 == 0 ? std::to_string(ms / 1000) + "s" : std::to_string(ms) + "ms";
+  if (ms % 1000 == 0) return std::to_string(ms / 1000) + "s";
+  return std::to_string(ms) + "ms";
 }
 
 Utf8Character first_character(std::string_view text) {
   const auto first = static_cast<unsigned char>(text.front());
   if (first < 0x80) return {.bytes = 1, .code_point = first};
 
-  const std::size_t length = first >= 0xF0 ? 4 : first >= 0xE0 ? 3 : 2;
+  std::size_t length = 2;
+  if (first >= 0xE0) length = 3;
+  if (first >= 0xF0) length = 4;
   if (first < 0xC2 || first > 0xF4 || text.size() < length) return {};
 
   std::uint32_t code_point = first & (0xFFU >> (length + 1));

@@ -40,7 +40,8 @@ class Duration {
   friend constexpr Duration operator*(Duration a, std::int64_t factor) {
     std::int64_t product = 0;
     if (__builtin_mul_overflow(a.ns_, factor, &product)) {
-      return Duration(limit_towards((a.ns_ < 0) == (factor < 0) ? 1 : -1));
+      const bool is_positive = (a.ns_ < 0) == (factor < 0);
+      return Duration(limit_towards(is_positive ? 1 : -1));
     }
     return Duration(product);
   }

@@ -96,7 +96,8 @@ int Controller::allow_start() {
 }
 
 std::vector<pid_t> Controller::children() const {
-  return group_leader_ > 0 ? std::vector<pid_t>{pid_, group_leader_} : std::vector<pid_t>{pid_};
+  if (group_leader_ > 0) return {pid_, group_leader_};
+  return {pid_};
 }
 
 std::vector<core::RunInput> Controller::read() {
@@ -128,7 +129,8 @@ std::vector<core::RunInput> Controller::read() {
 }
 
 void Controller::reap() {
-  if (!std::exchange(reaped_, true)) ::waitpid(pid_, nullptr, 0);
+  if (!reaped_) ::waitpid(pid_, nullptr, 0);
+  reaped_ = true;
   reap_group_leader();
 }
 
@@ -211,7 +213,8 @@ pid_t Controller::command_at(int signal) {
   // A repeated signal has reached COMMAND: it was sent after the runner had read the first one, and
   // therefore after the fork. Only the first of each number needs the checks below.
   const std::uint64_t bit = std::uint64_t{1} << signal;
-  const bool first = (std::exchange(seen_signals_, seen_signals_ | bit) & bit) == 0;
+  const bool first = (seen_signals_ & bit) == 0;
+  seen_signals_ |= bit;
   if (!first) return command[0];
 
   // Return 0 for a signal that preceded COMMAND, so that it is forwarded. SIGTSTP is left to
@@ -225,13 +228,14 @@ pid_t Controller::command_at(int signal) {
 /// has missed is known only once it has started.
 void Controller::resend_missed_signals() {
   constexpr std::uint64_t kSuspend = std::uint64_t{1} << SIGTSTP;
+  std::uint64_t missed = page_->missed.load() & (assumed_delivered_ | kSuspend);
   // Repeat a ^Z if check_exec() has undone it. A duplicate is harmless, because SIGCONT discards a
   // pending SIGTSTP.
-  const std::uint64_t missed = (page_->missed.load() & (assumed_delivered_ | kSuspend)) |
-                               (continued_at_start_ ? kSuspend : 0);
+  if (continued_at_start_) missed |= kSuspend;
 
   for (int signal = 1; signal < SIGRTMIN; ++signal) {
-    if ((missed >> signal & 1U) != 0) send({.type = Request::Type::signal, .number = signal});
+    const std::uint64_t bit = std::uint64_t{1} << signal;
+    if ((missed & bit) != 0) send({.type = Request::Type::signal, .number = signal});
   }
 }
 
@@ -301,8 +305,11 @@ void Controller::take_over(TimePoint now, const os::ForeignChildren& foreign_chi
 
 /// Resumes COMMAND if a ^Z stopped it between vfork and exec, which blocks the guard.
 void Controller::check_exec(TimePoint now) {
-  check_exec_at_ = command_ != 0 || finished_ ? TimePoint::never() : now + kExecCheckInterval;
-  if (check_exec_at_.is_never()) return;
+  if (command_ != 0 || finished_) {
+    check_exec_at_ = TimePoint::never();
+    return;
+  }
+  check_exec_at_ = now + kExecCheckInterval;
 
   // Send no SIGCONT while the guard has an unread message. It may say that the exec has succeeded,
   // and a COMMAND that was stopped after its exec must stay stopped.
@@ -325,9 +332,10 @@ std::vector<core::RunInput> Controller::tick(TimePoint now) {
 }
 
 TimePoint Controller::wakeup() const {
-  const bool killing = enforcer_ && !enforcer_->finished();
-  const TimePoint exec_check = command_ != 0 || finished_ ? TimePoint::never() : check_exec_at_;
-  return std::min(exec_check, killing ? enforcer_->wakeup({}) : TimePoint::never());
+  TimePoint when = TimePoint::never();
+  if (command_ == 0 && !finished_) when = check_exec_at_;
+  if (enforcer_ && !enforcer_->finished()) when = std::min(when, enforcer_->wakeup({}));
+  return when;
 }
 
 }  // namespace redlock::guard

@@ -85,12 +85,13 @@ void Enforcer::feed(TimePoint now, const core::StopInput& input) {
       case core::StopEffect::signal_session:
         tree_.signal_session(stop_signal_);
         break;
-      case core::StopEffect::signal_tree:
+      case core::StopEffect::signal_tree: {
         try_raise_priority();
         tree_.signal_all(stop_signal_);
-        static_cast<void>(sequence_.step(
-            now, core::KillLeadTime{core::kill_lead_time_for(tree_.listed_count(), kill_margin_)}));
+        const Duration lead_time = core::kill_lead_time_for(tree_.listed_count(), kill_margin_);
+        static_cast<void>(sequence_.step(now, core::KillLeadTime{lead_time}));
         break;
+      }
       case core::StopEffect::kill_tree:
         try_raise_priority();
         tree_.kill_all();
@@ -114,10 +115,13 @@ void Enforcer::feed(TimePoint now, const core::StopInput& input) {
 }
 
 void Enforcer::report_exit() {
-  if (!tree_.main_exit() || std::exchange(exit_reported_, true)) return;
+  if (!tree_.main_exit() || exit_reported_) return;
+  exit_reported_ = true;
+
   const os::ChildExit& end = *tree_.main_exit();
-  const Event::Type killed = end.dumped_core ? Event::Type::dumped_core : Event::Type::killed;
-  listener_({.type = end.signalled ? killed : Event::Type::exited, .number = end.value});
+  Event::Type type = Event::Type::exited;
+  if (end.signalled) type = end.dumped_core ? Event::Type::dumped_core : Event::Type::killed;
+  listener_({.type = type, .number = end.value});
 }
 
 void Enforcer::report_daemons() {

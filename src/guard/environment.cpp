@@ -88,7 +88,11 @@ constexpr std::size_t kMaxNestingDepth = 4;
 /// The number of _OUTER suffixes of `name`; nullopt if it is not a lock variable.
 std::optional<std::size_t> lock_variable_depth(std::string_view name) {
   std::size_t depth = 0;
-  for (; name.ends_with(kOuterSuffix); ++depth) name.remove_suffix(kOuterSuffix.size());
+  while (name.ends_with(kOuterSuffix)) {
+    name.remove_suffix(kOuterSuffix.size());
+    ++depth;
+  }
+
   if (std::ranges::count(kLockVariables, name) == 0) return std::nullopt;
   return depth;
 }
@@ -135,8 +139,8 @@ std::vector<std::string> filter_environment(char* const* inherited,
       if (!joins_nearest) entry.insert(name.size(), kOuterSuffix);
     }
 
-    if (is_withheld(entry, notify) || (socket_activated && entry.starts_with(kListenPidfd)))
-      continue;
+    if (is_withheld(entry, notify)) continue;
+    if (socket_activated && entry.starts_with(kListenPidfd)) continue;
 
     if (entry.starts_with(kServers)) entry = without_url_passwords(entry);
     if (names_this_process(entry, kListenPid)) entry.resize(kListenPid.size() + kPidBufferSize);
@@ -166,8 +170,12 @@ SavedEnvironment hide_passwords(int argc, char** argv, char** environment) {
   for (; *environment != nullptr; ++environment) {
     const std::string_view entry = *environment;
     const bool shared = entry.starts_with(kSharedPassword);
-    if (shared) kept.copies.emplace_back(entry.data(), entry.data() + entry.size() + 1);
-    kept.entries.push_back(shared ? kept.copies.back().data() : *environment);
+    if (shared) {
+      kept.copies.emplace_back(entry.data(), entry.data() + entry.size() + 1);
+      kept.entries.push_back(kept.copies.back().data());
+    } else {
+      kept.entries.push_back(*environment);
+    }
 
     if (shared || starts_with_any(entry, kPasswords)) {
       const std::size_t begin = entry.find('=') + 1;

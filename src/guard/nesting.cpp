@@ -62,14 +62,14 @@ std::vector<config::LeaseDetails> find_outer_leases(const config::LockConfig& lo
     if (is_unrelated_run(*holder)) continue;
 
     const char* const occurrence = value("REDLOCK_OCCURRENCE");
-    leases.push_back(
-        {.name = lock.name,
-         .key = LockKey(key),
-         .token = Token(token),
-         .fence = FencingToken(*fence),
-         .ttl = Duration::milliseconds(static_cast<std::int64_t>(*ttl)),
-         .slot = static_cast<std::uint32_t>(parse_variable(value("REDLOCK_SLOT")).value_or(0)),
-         .occurrence = occurrence == nullptr ? "" : occurrence});
+    const std::uint64_t slot = parse_variable(value("REDLOCK_SLOT")).value_or(0);
+    leases.push_back({.name = lock.name,
+                      .key = LockKey(key),
+                      .token = Token(token),
+                      .fence = FencingToken(*fence),
+                      .ttl = Duration::milliseconds(static_cast<std::int64_t>(*ttl)),
+                      .slot = static_cast<std::uint32_t>(slot),
+                      .occurrence = or_empty(occurrence)});
   }
 }
 

@@ -116,9 +116,11 @@ bool is_member(pid_t pid, const char* name) {
   if (got == 0 || got == text.size() - 1) return true;
 
   const std::size_t length = std::strlen(name);
-  for (const char* at = text.data(); (at = std::strstr(at, name)) != nullptr; at += length) {
+  const char* at = std::strstr(text.data(), name);
+  while (at != nullptr) {
     const char after = at[length];
     if (at[-1] == '/' && (after == '/' || after == '\n')) return true;
+    at = std::strstr(at + length, name);
   }
   return false;
 }

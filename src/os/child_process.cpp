@@ -38,9 +38,10 @@ int drain_and_wait(const PipedChild& child) {
   // Poll for the child's exit, which causes no EOF if a background process has inherited the pipe.
   constexpr Duration kExitPollInterval = Duration::milliseconds(10);
   int status = 0;
-  for (std::string rest; ::waitpid(child.pid, &status, WNOHANG) == 0; rest.clear()) {
-    if (wait_readable(child.pipe.get(), kExitPollInterval) && !child.read(rest))
-      return child.wait();
+  while (::waitpid(child.pid, &status, WNOHANG) == 0) {
+    if (!wait_readable(child.pipe.get(), kExitPollInterval)) continue;
+    std::string rest;
+    if (!child.read(rest)) return child.wait();
   }
   return status;
 }
@@ -69,7 +70,10 @@ std::optional<PipedChild> PipedChild::start(const std::function<void(int out)>& 
 bool PipedChild::read(std::string& text) const {
   std::array<char, PIPE_BUF> buffer;
   ssize_t got = 0;
-  while ((got = ::read(pipe.get(), buffer.data(), buffer.size())) < 0 && errno == EINTR) continue;
+  do {
+    got = ::read(pipe.get(), buffer.data(), buffer.size());
+  } while (got < 0 && errno == EINTR);
+
   if (got > 0) text.append(buffer.data(), static_cast<std::size_t>(got));
   return got > 0;
 }
@@ -110,7 +114,8 @@ std::optional<std::string> call_in_child(const std::function<std::string()>& fun
   std::string result;
   const bool received = child->read(result);
   child->wait();
-  return received ? std::optional(result.substr(0, result.size() - 1)) : std::nullopt;
+  if (!received) return std::nullopt;
+  return result.substr(0, result.size() - 1);
 }
 
 // This avoids popen(3), whose system calls the seccomp filters of older container runtimes reject.
@@ -123,10 +128,10 @@ std::optional<Output> capture_output(const char* const* argv, Until until, std::
   if (!child) return std::nullopt;
 
   Output output;
-  // A background process may keep the pipe open, so do not wait for EOF if one line is enough.
-  while (output.text.size() <= max_bytes &&
-         (until == Until::end || output.text.find('\n') == std::string::npos)) {
+  while (output.text.size() <= max_bytes) {
     if (!child->read(output.text)) break;
+    // A background process may keep the pipe open, so do not wait for EOF if one line is enough.
+    if (until == Until::line_end && output.text.find('\n') != std::string::npos) break;
   }
   output.status = drain_and_wait(*child);
   return output;
@@ -136,6 +141,7 @@ bool is_seccomp_safe(void (*call)()) {
   if (::prctl(PR_GET_SECCOMP, 0, 0, 0, 0) != SECCOMP_MODE_FILTER) return true;
 
   const pid_t child = ::fork();
+  if (child < 0) return false;
   if (child == 0) {
     // Avoid a core dump if the filter kills the child.
     ::prctl(PR_SET_DUMPABLE, 0, 0, 0, 0);
@@ -144,8 +150,8 @@ bool is_seccomp_safe(void (*call)()) {
   }
 
   int status = 0;
-  while (child > 0 && ::waitpid(child, &status, 0) < 0 && errno == EINTR) continue;
-  return child > 0 && WIFEXITED(status);
+  while (::waitpid(child, &status, 0) < 0 && errno == EINTR) continue;
+  return WIFEXITED(status);
 }
 
 }  // namespace redlock::os

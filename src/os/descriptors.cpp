@@ -36,10 +36,11 @@ void close_all_except(std::span<int> kept) {
   bool closed = true;
   for (const int fd : kept) {
     if (fd < next) continue;
-    if (fd > next) closed = ::syscall(SYS_close_range, next, fd - 1, 0) == 0 && closed;
+    if (fd > next && ::syscall(SYS_close_range, next, fd - 1, 0) != 0) closed = false;
     next = fd + 1;
   }
-  if (::syscall(SYS_close_range, next, ~0U, 0) == 0 && closed) return;
+  if (::syscall(SYS_close_range, next, ~0U, 0) != 0) closed = false;
+  if (closed) return;
 
   // Fallback for kernels without close_range (before 5.9).
   for_each_descriptor([kept](int fd) {
@@ -55,7 +56,9 @@ void detach_cwd() {
 void detach_stdio(bool include_stderr) {
   const UniqueFd null(::open("/dev/null", O_RDWR | O_CLOEXEC));
   if (!null) return;
-  for (int fd = 0; fd <= (include_stderr ? 2 : 1); ++fd) ::dup2(null.get(), fd);
+
+  const int last = include_stderr ? STDERR_FILENO : STDOUT_FILENO;
+  for (int fd = 0; fd <= last; ++fd) ::dup2(null.get(), fd);
 }
 
 }  // namespace redlock::os

@@ -109,7 +109,9 @@ BuiltIn built_in_services(std::string_view file) {
         break;
       }
       if (token.ends_with(']')) in_action = false;
-      found.services += (found.services.empty() ? "" : " ") + std::string(token);
+
+      if (!found.services.empty()) found.services += ' ';
+      found.services += token;
     }
   }
   return found;
@@ -129,8 +131,11 @@ Result<Addresses> find_addresses(const std::string& host, std::uint16_t port) {
 
   // Ask getent(1) for the other services, which are shared libraries that a static build cannot
   // load. It reports no cause of a failure, so prefer the error from DNS.
-  if (auto found = resolve_with_getent(host, port))
-    return !found->ok() && dns_failure ? *dns_failure : *found;
+  if (auto found = resolve_with_getent(host, port)) {
+    if (!found->ok() && dns_failure) return *dns_failure;
+    return *found;
+  }
+
   ::__nss_configure_lookup("hosts", kDefaultServices);
   return resolve_with_libc(host, port);
 }

@@ -43,8 +43,8 @@ std::string unescaped(std::string_view text) {
       plain += text[at];
       continue;
     }
-    plain +=
-        static_cast<char>(std::strtol(std::string(text.substr(at + 1, 3)).c_str(), nullptr, 8));
+    const std::string digits(text.substr(at + 1, 3));
+    plain += static_cast<char>(std::strtol(digits.c_str(), nullptr, 8));
     at += 3;
   }
   return plain;
@@ -69,14 +69,20 @@ Mount parse_mount(std::string_view line) {
   return mount;
 }
 
+/// Whether `mount` is of the v2 hierarchy, or of the v1 hierarchy of `controller` if given.
+bool is_hierarchy_of(const Mount& mount, std::string_view controller) {
+  if (controller.empty()) return mount.type == "cgroup2";
+  return mount.type == "cgroup" && in_comma_list(controller, mount.options);
+}
+
 /// The cgroup path from /proc/self/cgroup; empty if not found.
 std::string own_cgroup_path(std::string_view groups, std::string_view controller) {
   while (!groups.empty()) {
     std::string_view line = take_field(groups, "\n");
     const std::string_view hierarchy = take_field(line, ":");
     const std::string_view controllers = take_field(line, ":");
-    const bool wanted = controller.empty() ? hierarchy == "0" && controllers.empty()
-                                           : in_comma_list(controller, controllers);
+    const bool is_v2 = hierarchy == "0" && controllers.empty();
+    const bool wanted = controller.empty() ? is_v2 : in_comma_list(controller, controllers);
     if (wanted && !line.empty()) return std::string(line);
   }
   return {};
@@ -138,10 +144,14 @@ double read_v1_quota(const std::string& directory) {
 double effective_quota(const std::optional<CgroupLocation>& location,
                        double (*quota_of)(const std::string&)) {
   if (!location) return kUnlimited;
+
   double found = kUnlimited;
-  for (std::string subpath = location->subpath;; subpath.resize(subpath.rfind('/'))) {
+  std::string subpath = location->subpath;
+  for (;;) {
     found = std::min(found, quota_of(location->mount + subpath));
-    if (subpath.find('/') == std::string::npos) return found;
+    const std::size_t slash = subpath.rfind('/');
+    if (slash == std::string::npos) return found;
+    subpath.resize(slash);
   }
 }
 
@@ -161,10 +171,7 @@ std::optional<CgroupLocation> find_own_cgroup(const CgroupProcFiles& files,
   std::optional<CgroupLocation> found;
   for (std::string_view lines = files.mounts; !lines.empty();) {
     const Mount mount = parse_mount(take_field(lines, "\n"));
-    const bool wanted = controller.empty()
-                            ? mount.type == "cgroup2"
-                            : mount.type == "cgroup" && in_comma_list(controller, mount.options);
-    if (!wanted) continue;
+    if (!is_hierarchy_of(mount, controller)) continue;
 
     // Use the last match: it hides earlier mounts at the same mount point.
     if (const std::optional<std::string> subpath = relative(name, mount.root)) {

@@ -88,7 +88,8 @@ ProcessTree::ProcessTree(const TreeSpec& spec)
 /// COMMAND's process group, or 0 if the ID may have been reused. The ID is reserved while COMMAND
 /// is a member, even as a zombie.
 pid_t ProcessTree::own_group() const {
-  return group_ > 1 && !main_reaped_ && ::getpgid(main_) == group_ ? group_ : 0;
+  if (group_ <= 1 || main_reaped_) return 0;
+  return ::getpgid(main_) == group_ ? group_ : 0;
 }
 
 bool ProcessTree::in_session(pid_t pid) const {
@@ -161,7 +162,8 @@ bool ProcessTree::walk(const Visit& visit) {
   constexpr int kMaxGenerations = 128;
   std::size_t generation_end = count_;
   int generation = 0;
-  for (std::size_t next = 0; next < count_ && visit(members_[next]); ++next) {
+  for (std::size_t next = 0; next < count_; ++next) {
+    if (!visit(members_[next])) break;
     if (listing_ == Listing::by_kernel && generation < kMaxGenerations) {
       add_children_of(members_[next].pid);
     }
@@ -214,8 +216,11 @@ bool ProcessTree::deliver(const Member& member, int signal) const {
 void ProcessTree::signal_main(int signal) {
   // Send SIGCONT only if COMMAND is stopped (state T), or may be: state Z hides a stop if only its
   // main thread has exited.
-  const char state = signal == SIGCONT ? process_stat(main_).state : 'T';
-  if (state != 'T' && state != 'Z') return;
+  if (signal == SIGCONT) {
+    const char state = process_stat(main_).state;
+    if (state != 'T' && state != 'Z') return;
+  }
+
   if (!main_reaped_) ::kill(main_, signal);
 }
 
@@ -254,7 +259,8 @@ void ProcessTree::signal_members(int signal, bool session_only) {
   for (const Member& member : members()) {
     const pid_t pid = member.pid;
     const bool signalled_last = pid == main_ || (group != 0 && ::getpgid(pid) == group);
-    if (!signalled_last && (!session_only || in_session(pid))) deliver(member, signal);
+    if (signalled_last) continue;
+    if (!session_only || in_session(pid)) deliver(member, signal);
   }
 
   if (group != 0) {
@@ -268,7 +274,8 @@ void ProcessTree::signal_members(int signal, bool session_only) {
 }
 
 int ProcessTree::kill_all() {
-  if (!std::exchange(killed_, true)) {
+  if (!killed_) {
+    killed_ = true;
     // Stop the process group first, because a fork storm would slow down the listing.
     if (const pid_t group = own_group(); group != 0) ::kill(-group, SIGSTOP);
     // In the first round, kill children before parents: if COMMAND has joined another PID namespace
@@ -370,7 +377,9 @@ TreeStatus ProcessTree::tree_status() {
   }
 
   const bool complete = list_living_children();
-  const bool others = !complete || count_ > (!main_reaped_ && listed(main_) ? 1U : 0U);
+  const bool lists_main = !main_reaped_ && listed(main_);
+  const std::size_t other_children = lists_main ? count_ - 1 : count_;
+  const bool others = !complete || other_children > 0;
   if (!status.main_ended) return status;
 
   if (!others) {
@@ -400,8 +409,9 @@ bool ProcessTree::only_foreign_children_left() {
 
 bool ProcessTree::is_alive(pid_t pid) const {
   const ProcessStat stat = process_stat(pid);
+  if (stat.state != 0) return stat.alive();
   // With hidepid, /proc omits other users' processes, so fall back to kill().
-  return stat.state != 0 ? stat.alive() : ::kill(pid, 0) == 0 || errno == EPERM;
+  return ::kill(pid, 0) == 0 || errno == EPERM;
 }
 
 /// Whether any process of the session is alive. A listing misses a process that is reparented

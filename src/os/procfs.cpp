@@ -104,10 +104,9 @@ bool matches_pid_namespace() {
 /// syscall(2), because glibc has wrappers for these calls only since version 2.36.
 UniqueFd mount_procfs() {
   const UniqueFd context(static_cast<int>(::syscall(SYS_fsopen, "proc", FSOPEN_CLOEXEC)));
-  if (!context ||
-      ::syscall(SYS_fsconfig, context.get(), FSCONFIG_CMD_CREATE, nullptr, nullptr, 0) != 0) {
+  if (!context) return {};
+  if (::syscall(SYS_fsconfig, context.get(), FSCONFIG_CMD_CREATE, nullptr, nullptr, 0) != 0)
     return {};
-  }
   return UniqueFd(static_cast<int>(::syscall(SYS_fsmount, context.get(), FSMOUNT_CLOEXEC, 0)));
 }
 
@@ -163,7 +162,8 @@ std::size_t newest_children(pid_t* children, std::size_t capacity) {
   std::size_t seen = 0;
   const Path path = children_path(::getpid(), ::getpid());
   for_each_number_of(get_root().base, path.data(), [&](pid_t child) {
-    children[seen++ % capacity] = child;
+    children[seen % capacity] = child;
+    ++seen;
     return true;
   });
   return std::min(seen, capacity);
@@ -171,7 +171,8 @@ std::size_t newest_children(pid_t* children, std::size_t capacity) {
 
 ProcessStat process_stat(pid_t pid) {
   std::array<char, 512> text;
-  return read_file(path_of(pid, "stat"), text) ? parse_stat(text.data()) : ProcessStat{};
+  if (!read_file(path_of(pid, "stat"), text)) return {};
+  return parse_stat(text.data());
 }
 
 Listing listing() {
@@ -213,8 +214,8 @@ bool waits_for_child(pid_t pid) {
 std::uint64_t pending_signals_of(pid_t pid) {
   constexpr std::string_view kLabel = "\nShdPnd:\t";
   std::array<char, 4096> text;
-  const std::string_view all(text.data(),
-                             read_process_file(pid, "status", text.data(), text.size()));
+  const std::size_t length = read_process_file(pid, "status", text.data(), text.size());
+  const std::string_view all(text.data(), length);
   const std::size_t label = all.find(kLabel);
   if (label == std::string_view::npos) return 0;
 
@@ -226,8 +227,11 @@ std::uint64_t pending_signals_of(pid_t pid) {
 
 void process_name(pid_t pid, char (&name)[16]) {
   std::array<char, 32> text;
-  std::string_view rest = read_file(path_of(pid, "comm"), text) ? text.data() : "";
-  name[take_field(rest, "\n").copy(name, sizeof name - 1)] = '\0';
+  std::string_view rest = "";
+  if (read_file(path_of(pid, "comm"), text)) rest = text.data();
+
+  const std::size_t length = take_field(rest, "\n").copy(name, sizeof name - 1);
+  name[length] = '\0';
 }
 
 }  // namespace redlock::os

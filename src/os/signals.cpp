@@ -54,7 +54,8 @@ std::optional<int> real_time_signal(std::string_view name) {
   name.remove_prefix(5);
   if (name.empty()) return base;
 
-  if (name.front() != (from_min ? '+' : '-')) return std::nullopt;
+  const char sign = from_min ? '+' : '-';
+  if (name.front() != sign) return std::nullopt;
   const auto distance = parse_integer<int>(name.substr(1));
   if (!distance || *distance < 0 || *distance > SIGRTMAX - SIGRTMIN) return std::nullopt;
   return from_min ? base + *distance : base - *distance;
@@ -129,7 +130,8 @@ void exit_with_signal(int signal) {
 
 std::optional<int> parse_signal(std::string_view text) {
   if (const auto number = parse_integer<int>(text)) {
-    return *number > 0 && *number <= SIGRTMAX ? number : std::nullopt;
+    if (*number <= 0 || *number > SIGRTMAX) return std::nullopt;
+    return number;
   }
 
   std::string name = ascii_upper(text);

@@ -56,8 +56,10 @@ void arm_exec_timeout(std::int64_t kill_at_ns) {
   // have adopted this process, and the parent may itself be PID 1.
   if (::getppid() != parent) ::_exit(71);
 
-  if (spec.listen_pid != nullptr)
-    *std::to_chars(spec.listen_pid, spec.listen_pid + 11, ::getpid()).ptr = '\0';
+  if (spec.listen_pid != nullptr) {
+    char* const end = std::to_chars(spec.listen_pid, spec.listen_pid + 11, ::getpid()).ptr;
+    *end = '\0';
+  }
   if (spec.cgroup >= 0 && ::write(spec.cgroup, "0", 1) != 1) {
     result->error = errno;
     result->status = SpawnStatus::cgroup_refused;

@@ -69,8 +69,10 @@ bool is_dumb_terminal() {
 std::optional<std::size_t> terminal_columns(int fd) {
   constexpr std::size_t kDefaultColumns = 80;
   if (::isatty(fd) != 1) return std::nullopt;
+
   winsize size{};
-  return ::ioctl(fd, TIOCGWINSZ, &size) == 0 && size.ws_col > 0 ? size.ws_col : kDefaultColumns;
+  if (::ioctl(fd, TIOCGWINSZ, &size) != 0 || size.ws_col == 0) return kDefaultColumns;
+  return size.ws_col;
 }
 
 bool is_foreground(int fd) {
@@ -88,7 +90,8 @@ void Terminal::before_stop(pid_t guard) {
   if (!exists_) return;
   const UniqueFd terminal = open_terminal();
   const pid_t group = terminal ? ::tcgetpgrp(terminal.get()) : 0;
-  foreground_ = group > 1 && descends_from(group, guard) ? group : 0;
+  const bool is_in_tree = group > 1 && descends_from(group, guard);
+  foreground_ = is_in_tree ? group : 0;
 }
 
 void Terminal::after_stop() {

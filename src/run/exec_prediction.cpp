@@ -8,6 +8,7 @@
 #include <array>
 #include <cerrno>
 #include <cstdlib>
+#include <optional>
 #include <string_view>
 
 #include "base/files.h"
@@ -73,7 +74,8 @@ int env_program_error(const std::string& path, int depth) {
   // Check only a bare program name in an explicit PATH, because versions of env differ in the rest.
   const bool is_plain = !program.empty() && !program.starts_with('-') &&
                         program.find_first_of("= \t") == std::string::npos;
-  return is_plain && std::getenv("PATH") != nullptr ? execvp_error(program, depth + 1) : 0;
+  if (!is_plain || std::getenv("PATH") == nullptr) return 0;
+  return execvp_error(program, depth + 1);
 }
 
 /// Searches PATH as glibc does: it continues after a file that is missing or denied, even if the
@@ -94,10 +96,9 @@ int execvp_error(const std::string& command, int depth) {
 
 int predict_exec_error(const std::string& command) {
   const auto check = [&command] { return execvp_error(command, 0) == 0 ? "" : "failed"; };
-  if (os::call_in_child(check, kExecCheckTimeout, os::ChildDescriptors::closed)
-          .value_or("")
-          .empty())
-    return 0;
+  const std::optional<std::string> result =
+      os::call_in_child(check, kExecCheckTimeout, os::ChildDescriptors::closed);
+  if (!result || result->empty()) return 0;
 
   // The child has found an error, but it had closed its descriptors, so a path such as /dev/fd/3
   // was missing there. Repeat the check here, now that the file system is known to respond.

@@ -36,13 +36,15 @@ std::string query_job(const config::Config& config, const ProcessContext& contex
 /// daemons keep the environment after that run has ended.
 bool is_nested(const config::Config& config, const ProcessContext& context) {
   const auto leases = guard::find_outer_leases(config.lock, config::get_process_env);
+  if (leases.empty()) return false;
+
   const auto find_lease = [&leases](const job::Job& job, client::BatchClient&) {
     const auto is_held = [&job](const auto& lease) {
       return job.lock().is_running(lease.token.get());
     };
     return std::ranges::any_of(leases, is_held) ? "held" : "";
   };
-  return !leases.empty() && !query_job(config, context, find_lease).empty();
+  return !query_job(config, context, find_lease).empty();
 }
 
 /// The results of resolve_exec_error(). They are text, because it runs in a child process.

@@ -41,13 +41,12 @@ void report_break(const config::Config& config, const ProcessContext& context,
                   const report::Incidents& incidents, Log& log) {
   if (incidents.servers_after_loss.empty()) return;
   IncidentClient client(config, context, incidents.servers_after_loss);
+  const auto lookups =
+      client.get().query<BreakLookup>(client::Scope::one, config.lock.key, incidents.run);
 
   // Prefer an entry with a name: some servers may have missed the --break, or had no room for it.
   std::optional<std::string> by;
-  for (const BreakLookup& one :
-       client.get().query<BreakLookup>(client::Scope::one, config.lock.key, incidents.run))
-    by = std::max(by, one.broken_by);
-
+  for (const BreakLookup& one : lookups) by = std::max(by, one.broken_by);
   if (by) log.error("the lock was " + report::break_text(*by));
 }
 

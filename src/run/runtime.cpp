@@ -202,10 +202,12 @@ Token Runtime::token(core::Attempt attempt) {
 /// Whether `server` may be connected to the same Redis server as another URL in the list.
 bool Runtime::may_be_duplicate(ServerIndex server) const {
   const std::optional<redis::Peer>& peer = clients_.at(server.get())->peer();
-  return peer && std::any_of(clients_.begin(), clients_.end(), [&](const auto& other) {
-           return other != clients_[server.get()] && other->peer() &&
-                  redis::may_be_same_server(*peer, *other->peer());
-         });
+  if (!peer) return false;
+
+  return std::any_of(clients_.begin(), clients_.end(), [&](const auto& other) {
+    if (other == clients_[server.get()] || !other->peer()) return false;
+    return redis::may_be_same_server(*peer, *other->peer());
+  });
 }
 
 core::Verdict Runtime::run() {
@@ -255,7 +257,8 @@ void Runtime::process_events() {
 /// been frozen: CLOCK_BOOTTIME can miss that time, but the wall clock is corrected later.
 void Runtime::detect_clock_jump() {
   const Duration offset = wall_clock_offset();
-  const Duration missed = offset - std::exchange(wall_clock_offset_, offset);
+  const Duration missed = offset - wall_clock_offset_;
+  wall_clock_offset_ = offset;
   if (missed > config_.lock.timing.drift()) feed(core::ClockJumped{missed});
 }
 
@@ -483,7 +486,8 @@ bool Runtime::command_received(const os::Signal& signal) const {
 void Runtime::feed_signals() {
   // Until the guard exists, read on every call, so that a signal prevents COMMAND's start even if
   // it arrives together with the grant.
-  if (!std::exchange(signals_ready_, false) && guard_) return;
+  if (guard_ && !signals_ready_) return;
+  signals_ready_ = false;
 
   // Bounded, so that a flood of signals cannot starve other events.
   constexpr int kMaxSignals = 64;

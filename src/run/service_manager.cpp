@@ -36,7 +36,8 @@ bool applies_to_self(const char* pid) {
 /// NOTIFY_SOCKET, or nullptr if this run must not notify: by default, if systemd did not start it.
 const char* socket_of(const config::TreeConfig& tree, config::GetEnv get_env) {
   const bool enabled = tree.notify_given || applies_to_self(get_env("SYSTEMD_EXEC_PID"));
-  return tree.notify == config::Notify::self && enabled ? get_env("NOTIFY_SOCKET") : nullptr;
+  if (tree.notify != config::Notify::self || !enabled) return nullptr;
+  return get_env("NOTIFY_SOCKET");
 }
 
 /// The timeout of systemd's watchdog; zero if none is enabled for this process.
@@ -146,10 +147,11 @@ void ServiceManager::tick(TimePoint now) {
     if (!ready_) {
       fields = fmt::format("STATUS=waiting for the lock {}", name_);
       const std::optional<core::ServerReport>& held = run_.lease().last_held();
-      const auto holder =
-          held && held->may_be_held(now) ? store::parse_holder(held->holder.token) : std::nullopt;
-      if (holder) fields += fmt::format(", held by {} (pid {})", holder->host, holder->pid);
-      if (held && held->holder.is_pause && held->may_be_held(now)) fields += ", which is paused";
+      if (held && held->may_be_held(now)) {
+        const auto holder = store::parse_holder(held->holder.token);
+        if (holder) fields += fmt::format(", held by {} (pid {})", holder->host, holder->pid);
+        if (held->holder.is_pause) fields += ", which is paused";
+      }
       fields += '\n';
     }
     extend_timeout(fields, now);
