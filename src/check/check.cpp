@@ -321,10 +321,11 @@ void check_replicas(const config::Config& config, MasterCheck& node, client::Bat
 
   for (const ReplicaCheck& replica : client.query_nodes<ReplicaCheck>(
            node.server_index, node.replicas, node.key, config.lock.occurrence.exists())) {
+    const bool is_unauthenticated =
+        replica.failure && replica.failure->cause == redis::Failure::Cause::unauthenticated;
     if (replica.denial) {
       facts.unusable_replicas.emplace_back(replica.server, *replica.denial);
-    } else if (replica.failure &&
-               (direct || replica.failure->cause == redis::Failure::Cause::unauthenticated)) {
+    } else if (replica.failure && (direct || is_unauthenticated)) {
       facts.unusable_replicas.emplace_back(replica.server, *replica.failure);
     } else if (replica.failure) {
       facts.unchecked_replicas.emplace_back(replica.server, replica.failure->reason);
@@ -365,10 +366,11 @@ ServerFindings evaluate_master(const config::Config& config, const MasterCheck& 
 /// because it would only repeat that failure, and might leave its keys behind.
 void check_scripts(const config::Config& config, const MasterCheck& node,
                    client::BatchClient& client, std::vector<Finding>& findings) {
-  if (!node.facts.tried || std::ranges::count(findings, Severity::bad, &Finding::severity) > 0)
-    return;
-  findings.push_back(run_trial(config, client, node, node.trial_options())
-                         .value_or(Finding{Severity::good, "scripts", "trial runs succeeded"}));
+  const bool has_failure = std::ranges::count(findings, Severity::bad, &Finding::severity) > 0;
+  if (!node.facts.tried || has_failure) return;
+
+  const std::optional<Finding> problem = run_trial(config, client, node, node.trial_options());
+  findings.push_back(problem.value_or(Finding{Severity::good, "scripts", "trial runs succeeded"}));
 }
 
 std::vector<Finding> evaluate_sentinel(const config::Config& config, const SentinelCheck& node) {
@@ -424,19 +426,21 @@ void check_sentinel_majority(const config::Config& config,
                              const std::list<SentinelCheck>& sentinels,
                              std::vector<Finding>& findings) {
   std::map<std::size_t, std::size_t> replies;
-  for (const SentinelCheck& node : sentinels)
-    replies[node.server_index] += node.address.elements.size() == 2 ? 1U : 0U;
+  for (const SentinelCheck& node : sentinels) {
+    const bool reports_master = node.address.elements.size() == 2;
+    replies[node.server_index] += reports_master ? 1U : 0U;
+  }
 
   for (const auto& [index, count] : replies) {
     const redis::Url& url = config.servers.urls[index];
     if (count >= core::quorum_of(url.endpoints.size())) continue;
+    const char* const remedy =
+        count == 0 ? "see the finding for each" : "repair the others, or remove them from the URL";
     findings.push_back(
         {Severity::bad, "servers",
          fmt::format("{}: {} of {} Sentinels report a master, but a new lock requires "
                      "a majority; {}",
-                     url.display(), count, url.endpoints.size(),
-                     count == 0 ? "see the finding for each"
-                                : "repair the others, or remove them from the URL")});
+                     url.display(), count, url.endpoints.size(), remedy)});
   }
 }
 

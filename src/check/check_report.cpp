@@ -96,7 +96,9 @@ void print_findings(const config::Config& config, const std::vector<ServerFindin
            '\n';
   } else {
     for (const ServerFindings& one : servers) {
-      text += one.server + (one.summary.empty() ? "" : ": " + one.summary) + '\n';
+      text += one.server;
+      if (!one.summary.empty()) text += ": " + one.summary;
+      text += '\n';
       text += text_of(one.findings);
     }
     if (!list.empty()) text += "all servers\n" + text_of(list);

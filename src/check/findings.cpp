@@ -218,8 +218,9 @@ class ServerChecks {
     }
 
     bool has_optional = true;
-    for (const OptionalPermission& permission : kOptionalPermissions)
-      has_optional = check_optional(permission) && has_optional;
+    for (const OptionalPermission& permission : kOptionalPermissions) {
+      if (!check_optional(permission)) has_optional = false;
+    }
 
     if (!missing.empty() || !has_optional || redis::is_key_denied(facts_.record_error)) return;
     if (std::ranges::any_of(key_errors(), is_request_failure)) return;
@@ -309,7 +310,8 @@ class ServerChecks {
   }
 
   std::string config_hint() const {
-    return facts_.snapshots || is_request_failure(error_of("config")) ? "" : kConfigUnavailable;
+    if (facts_.snapshots || is_request_failure(error_of("config"))) return {};
+    return kConfigUnavailable;
   }
 
   /// How to keep `setting` across a restart. CONFIG REWRITE fails without a configuration file.
@@ -355,12 +357,11 @@ class ServerChecks {
     const std::string policy = facts_.info.field("maxmemory_policy");
     const std::int64_t max_memory = facts_.info.number("maxmemory");
     if (facts_.info.may_evict()) {
+      std::string risk = "the server may evict locks when its memory is full";
+      if (config_.lock.occurrence.exists())
+        risk += ", and a job can run again if its occurrence record is evicted";
       return add(Severity::warning, "eviction",
-                 fmt::format("{}: the server may evict locks when its memory is full{}; {}", policy,
-                             config_.lock.occurrence.exists()
-                                 ? ", and a job can run again if its occurrence record is evicted"
-                                 : "",
-                             eviction_remedy()));
+                 fmt::format("{}: {}; {}", policy, risk, eviction_remedy()));
     }
     if (policy.empty()) {
       return add(
@@ -373,10 +374,9 @@ class ServerChecks {
 
     const bool nearly_full =
         max_memory > 0 && facts_.info.number("used_memory") > max_memory / 10 * 9;
-    add(nearly_full ? Severity::warning : Severity::good, "eviction",
-        nearly_full ? "none, but memory is nearly full, and a full server cannot grant locks; "
-                      "raise maxmemory"
-                    : "none");
+    if (!nearly_full) return add(Severity::good, "eviction", "none");
+    add(Severity::warning, "eviction",
+        "none, but memory is nearly full, and a full server cannot grant locks; raise maxmemory");
   }
 
   void check_persistence() {
@@ -389,10 +389,8 @@ class ServerChecks {
                  "crash, or a job can run again");
     }
 
-    const bool snapshots = facts_.snapshots && !facts_.snapshots->empty();
-    const char* const setting = snapshots          ? "snapshots only"
-                                : facts_.snapshots ? "none"
-                                                   : "AOF disabled, snapshot setting unknown";
+    const char* setting = "AOF disabled, snapshot setting unknown";
+    if (facts_.snapshots) setting = facts_.snapshots->empty() ? "none" : "snapshots only";
 
     const bool has_long_leases = config_.lock.has_auto_ttl && config_.servers.urls.size() == 1;
     const Duration ttl = has_long_leases ? core::kMaxAutoTtl : config_.lock.timing.ttl;
@@ -459,11 +457,12 @@ class ServerChecks {
     for (const auto& [replica, ahead] : facts_.replica_offsets) {
       const Duration offset = std::max(ahead, Duration() - ahead);
       if (offset < Duration::seconds(1)) continue;
+      const bool is_ahead = ahead > Duration();
       add(Severity::warning, "clock",
           fmt::format("replica {} is {} {}: after a failover to it, locks expire {} by that "
                       "amount; use NTP on both",
-                      replica, format_duration(offset), ahead > Duration() ? "ahead" : "behind",
-                      ahead > Duration() ? "early" : "late"));
+                      replica, format_duration(offset), is_ahead ? "ahead" : "behind",
+                      is_ahead ? "early" : "late"));
     }
   }
 
@@ -472,13 +471,14 @@ class ServerChecks {
       return report_unchecked("clock", "time", "the clocks, here or in a run with --schedule");
     }
 
-    const Duration offset = *facts_.ahead < Duration() ? Duration() - *facts_.ahead : *facts_.ahead;
+    const bool is_behind = *facts_.ahead < Duration();
+    const Duration offset = is_behind ? Duration() - *facts_.ahead : *facts_.ahead;
     if (offset < Duration::seconds(1))
       return add(Severity::good, "clock", "in sync with this host");
     add(Severity::warning, "clock",
         fmt::format("{} {} this host: harmless for locks, but a run with --schedule reports an "
                     "offset above 60s; use NTP on both",
-                    format_duration(offset), *facts_.ahead < Duration() ? "behind" : "ahead of"));
+                    format_duration(offset), is_behind ? "behind" : "ahead of"));
   }
 
   void check_latency() {
@@ -500,8 +500,9 @@ class ServerChecks {
   void check_certificate() {
     if (!facts_.certificate_expiry) return;
     const std::int64_t days = (*facts_.certificate_expiry - now_) / std::chrono::days(1);
-    add(days < 14 ? Severity::warning : Severity::good, "certificate",
-        fmt::format("expires in {} days{}", days, days < 14 ? ": renew it" : ""));
+    const std::string text = fmt::format("expires in {} days", days);
+    if (days >= 14) return add(Severity::good, "certificate", text);
+    add(Severity::warning, "certificate", text + ": renew it");
   }
 
   const ServerFacts& facts_;

@@ -73,12 +73,14 @@ Finding check_outage(const config::LockConfig& lock) {
                                  format_duration(lock.timing.ttl));
   if (lock.auto_timing) {
     const std::string longer = format_duration(core::tolerated_outage(*lock.auto_timing));
-    text += lock.has_auto_ttl
-                ? fmt::format(", and one with --schedule up to {} (ttl = auto)", longer)
-                : fmt::format(
-                      "; to let one with --schedule survive up to {}, add 'ttl = auto' to "
-                      "the configuration file; the lock of a crashed run then lasts up to {}",
-                      longer, format_duration(lock.auto_timing->ttl));
+    if (lock.has_auto_ttl) {
+      text += fmt::format(", and one with --schedule up to {} (ttl = auto)", longer);
+    } else {
+      text += fmt::format(
+          "; to let one with --schedule survive up to {}, add 'ttl = auto' to the configuration "
+          "file; the lock of a crashed run then lasts up to {}",
+          longer, format_duration(lock.auto_timing->ttl));
+    }
   }
   return {Severity::good, "outage", text};
 }

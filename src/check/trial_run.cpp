@@ -26,10 +26,14 @@ constexpr Duration kTrialTtl = Duration::seconds(600);
 
 /// Continues the checksum from which Redis Cluster derives a hash slot (CRC-16/XMODEM).
 std::uint16_t crc16(std::string_view text, std::uint16_t crc = 0) {
+  constexpr std::uint16_t kPolynomial = 0x1021;
   for (const char c : text) {
     crc ^= static_cast<std::uint16_t>(static_cast<unsigned char>(c) << 8);
-    for (int bit = 0; bit < 8; ++bit)
-      crc = static_cast<std::uint16_t>((crc << 1) ^ ((crc & 0x8000) != 0 ? 0x1021 : 0));
+    for (int bit = 0; bit < 8; ++bit) {
+      const bool carries = (crc & 0x8000) != 0;
+      crc = static_cast<std::uint16_t>(crc << 1);
+      if (carries) crc ^= kPolynomial;
+    }
   }
   return crc;
 }

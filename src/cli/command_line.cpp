@@ -41,7 +41,8 @@ std::string unescape(std::string arg) {
 
 /// The message for an unknown option. It omits any attached value, which could be a password.
 std::string unknown_option(const std::string& arg) {
-  const std::string name = unescape(arg).substr(0, arg.starts_with("--") ? arg.find('=') : 2);
+  const std::size_t name_size = arg.starts_with("--") ? arg.find('=') : 2;
+  const std::string name = unescape(arg).substr(0, name_size);
   if (const std::string_view error = flock_option_error(name); !error.empty()) {
     // In a word such as -status, the letter was not meant as an option of flock.
     const bool is_word = name.size() == 2 && arg.size() > 3 && !is_digit(arg[3]);
@@ -75,8 +76,8 @@ bool may_occur(const Option& option, const std::vector<std::string_view>& args) 
     const std::string_view name = take_field(names, ",");
     for (const std::string_view arg : args) {
       const bool both_short = name[1] != '-' && arg[1] != '-';
-      if (both_short ? arg.find(name[1]) != std::string_view::npos : arg.starts_with(name))
-        return true;
+      if (both_short && arg.find(name[1]) != std::string_view::npos) return true;
+      if (!both_short && arg.starts_with(name)) return true;
     }
   }
   return false;

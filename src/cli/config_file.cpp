@@ -95,24 +95,29 @@ std::string file_text(const OptionValue& value, const Option& option) {
   const std::string& text = value.text;
   if (text.empty() || option.has(kVerbatim)) return text;
 
-  if (const std::size_t end = text.find(text[0], 1);
-      (text[0] == '"' || text[0] == '\'') && end != std::string::npos) {
+  const bool starts_with_quote = text[0] == '"' || text[0] == '\'';
+  const std::size_t end = text.find(text[0], 1);
+  if (starts_with_quote && end != std::string::npos) {
     const std::string_view rest = trim_blanks(std::string_view(text).substr(end + 1));
     if (rest.empty() || rest.front() == '#') return text.substr(1, end - 1);
   }
 
   // Keep a '#' in a path, because "job #1" is a valid file name, but reject the ambiguous " # ".
-  if (in_comma_list(option.value_name, "FILE,DIR") ||
-      (option.key() == "cgroup" && text.find('/') < text.find('#'))) {
+  const bool is_cgroup_path = option.key() == "cgroup" && text.find('/') < text.find('#');
+  if (in_comma_list(option.value_name, "FILE,DIR") || is_cgroup_path) {
     if (text.find(" # ") == std::string::npos) return text;
     value.reject(
         "'#' may be part of the path; put the path in quotes, or the comment on a line of its own");
   }
 
   for (std::size_t i = 1; i < text.size(); ++i) {
-    if ((text[i] != '#' && text[i] != ';') || (text[i - 1] != ' ' && text[i - 1] != '\t')) continue;
+    const bool is_comment_sign = text[i] == '#' || text[i] == ';';
+    const bool follows_blank = text[i - 1] == ' ' || text[i - 1] == '\t';
+    if (!is_comment_sign || !follows_blank) continue;
+
     // After a URL, reject a "comment" that may be the rest of a password, or ';' and another URL.
-    if (option.value_name == "URL" && (text[i] == ';' || text.find('@', i) < text.find(' ', i)))
+    const bool may_continue_url = text[i] == ';' || text.find('@', i) < text.find(' ', i);
+    if (option.value_name == "URL" && may_continue_url)
       value.reject("put the comment on a line of its own, and separate URLs with spaces");
     return std::string(trim_blanks(std::string_view(text).substr(0, i)));
   }
@@ -121,8 +126,8 @@ std::string file_text(const OptionValue& value, const Option& option) {
 
 /// Whether `text` has a URL with credentials or a password setting, as after a lost line break.
 bool has_credentials(std::string_view text) {
-  if (text.find('@', std::min(text.find("://"), text.size())) != std::string_view::npos)
-    return true;
+  const std::size_t scheme_end = std::min(text.find("://"), text.size());
+  if (text.find('@', scheme_end) != std::string_view::npos) return true;
 
   while (text.find('=') != std::string_view::npos) {
     const std::string key = normalize_key(trimmed(take_field(text, "=")));

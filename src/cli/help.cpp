@@ -2,8 +2,6 @@
 
 #include <fmt/format.h>
 
-#include <utility>
-
 #include "base/text.h"
 #include "cli/option_table.h"
 
@@ -15,9 +13,15 @@ std::string format_option(const Option& option) {
   constexpr std::size_t kHelpColumn = 30;
   std::string left = fmt::format("  {} {}", option.documented_names(), option.value_name);
   std::string text;
-  if (left.size() >= kHelpColumn) text = std::exchange(left, "") + '\n';
-  for (std::string_view help = option.help; !help.empty(); left.clear()) {
-    text += fmt::format("{:<{}}{}\n", left, kHelpColumn, take_field(help, "\n"));
+  if (left.size() >= kHelpColumn) {
+    text = left + '\n';
+    left.clear();
+  }
+
+  for (std::string_view help = option.help; !help.empty();) {
+    const std::string_view line = take_field(help, "\n");
+    text += fmt::format("{:<{}}{}\n", left, kHelpColumn, line);
+    left.clear();
   }
   return text;
 }

@@ -89,7 +89,8 @@ void check_misplaced_option(const CommandLine& line, const char* search_path) {
   if (arg.size() < 2 || arg.front() != '-' || is_program(arg, search_path)) return;
 
   // Show the option without an attached value, which could be a password.
-  const std::string option = arg.substr(0, arg.starts_with("--") ? arg.find('=') : 2);
+  const std::size_t name_size = arg.starts_with("--") ? arg.find('=') : 2;
+  const std::string option = arg.substr(0, name_size);
   const bool name_missing = is_program(*line.name, search_path);
   fail(fmt::format("{} follows NAME '{}', but options go before NAME{}", option, *line.name,
                    name_missing ? "; is NAME missing?" : ""));
@@ -106,9 +107,8 @@ bool is_relative_path(const std::string& name, const std::vector<std::string>& a
   const auto runs_script = [&name](const std::string& shell, const std::string& script) {
     return script == name && in_comma_list(file_name_of(shell), "sh,bash,dash,ksh,zsh");
   };
-  return (slash != std::string::npos ||
-          std::ranges::adjacent_find(args, runs_script) != args.end()) &&
-         is_regular_file(name);
+  const bool is_script = std::ranges::adjacent_find(args, runs_script) != args.end();
+  return (slash != std::string::npos || is_script) && is_regular_file(name);
 }
 
 enum class Launcher {
@@ -199,20 +199,21 @@ void check_schedule_quotes(Settings& settings, const CommandLine& line,
 
   std::string longest;
   // The longest expression is that of cron, with one word for each field.
-  for (std::size_t words = 1; words < schedule::kFieldCount && ++next != args.end(); ++words) {
+  for (std::size_t words = 1; words < schedule::kFieldCount; ++words) {
+    ++next;
+    if (next == args.end()) break;
     text.append(" ").append(*next);
     if (is_schedule(text)) longest = text;
   }
   if (longest.empty()) return;
 
   settings.has_unquoted_schedule = true;
-  settings.warnings.push_back(
-      {LogLevel::error, fmt::format("--schedule: the expression ends after '{}'; put all of it in "
-                                    "quotes, as in --schedule '{}'{}",
-                                    *settings.schedule, longest,
-                                    is_run ? fmt::format(", or put -- after '{}' if that is NAME",
-                                                         line.name.value_or(""))
-                                           : "")});
+  std::string message = fmt::format(
+      "--schedule: the expression ends after '{}'; put all of it in quotes, as in --schedule '{}'",
+      *settings.schedule, longest);
+  if (is_run)
+    message += fmt::format(", or put -- after '{}' if that is NAME", line.name.value_or(""));
+  settings.warnings.push_back({LogLevel::error, message});
 }
 
 void check_operands(Settings& settings, const CommandLine& line, config::GetEnv get_env) {

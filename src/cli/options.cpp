@@ -46,7 +46,8 @@ void report_months(Settings& settings, const Option& option, const OptionValue& 
   const std::size_t unit = value.text.find('M');
   if (option.value_name != "DUR" || unit == std::string::npos) return;
   const std::int64_t days = parse_duration(value.text).value_or(Duration()).ms() / kMsPerDay;
-  if (days <= (option.has(kMayBeMonths) ? kMaxPlausibleDays : 0)) return;
+  const std::int64_t plausible_days = option.has(kMayBeMonths) ? kMaxPlausibleDays : 0;
+  if (days <= plausible_days) return;
 
   const auto with_unit = [&](const char* name) {
     return std::string(value.text).replace(unit, 1, name);
@@ -69,7 +70,8 @@ void store_values(Settings& settings, const OptionValues& given, bool early) {
             fmt::format("not supported as a variable; use {} on the command line", option->name()));
       }
 
-      if (!option->has(kRepeatable) && &value != &values.back()) continue;
+      const bool is_last = &value == &values.back();
+      if (!option->has(kRepeatable) && !is_last) continue;
       report_months(settings, *option, value);
       option->store(settings, value);
     }

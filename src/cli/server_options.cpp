@@ -40,8 +40,13 @@ std::optional<std::string> url_for_connection_string(const OptionValue& value) {
 
   const bool tls = options.contains("ssl") && ascii_lower(options["ssl"]) != "false";
   const bool sentinel = options.contains("servicename");
-  const char* const kind = sentinel ? "+sentinel" : hosts.size() > 1 ? "+cluster" : "";
-  std::string url = fmt::format("{}{}://", tls ? "rediss" : "redis", kind);
+  std::string url = tls ? "rediss" : "redis";
+  if (sentinel) {
+    url += "+sentinel";
+  } else if (hosts.size() > 1) {
+    url += "+cluster";
+  }
+  url += "://";
   if (options.contains("user")) url += "USER";
   if (options.contains("password")) url += ":PASSWORD";
   if (!url.ends_with('/')) url += '@';
@@ -58,7 +63,8 @@ std::optional<std::string> url_for_connection_string(const OptionValue& value) {
   }
 
   if (!redis::parse_url(url)) return std::nullopt;
-  return value.origin == Origin::file ? start + (sentinel ? "HOST:PORT/MASTER" : "HOST:PORT") : url;
+  if (value.origin != Origin::file) return url;
+  return start + (sentinel ? "HOST:PORT/MASTER" : "HOST:PORT");
 }
 
 /// Returns one value per server URL, splitting presets at whitespace; by default the local server.
@@ -140,9 +146,9 @@ redis::Url parse_server(const Settings& settings, const OptionValue& value) {
     if (!redis::is_same_server(url.value(), other)) continue;
     const std::string first = other.display();
     const std::string second = url.value().display();
-    fail(fmt::format("{}: {} {}; list each server once", value.source, first,
-                     first == second ? "is listed twice"
-                                     : fmt::format("and {} are the same server", second)),
+    const std::string problem =
+        first == second ? "is listed twice" : fmt::format("and {} are the same server", second);
+    fail(fmt::format("{}: {} {}; list each server once", value.source, first, problem),
          config::kExitConfig);
   }
 
@@ -181,9 +187,11 @@ void resolve_servers(Settings& settings, config::GetEnv get_env) {
     url.password_changes = servers.password.exists();
   }
 
-  servers.sentinel.password = settings.sentinel_password_file.text.empty()
-                                  ? password_from_variable(get_env("REDLOCK_RUN_SENTINEL_PASSWORD"))
-                                  : password_from_file(settings.sentinel_password_file);
+  if (settings.sentinel_password_file.text.empty()) {
+    servers.sentinel.password = password_from_variable(get_env("REDLOCK_RUN_SENTINEL_PASSWORD"));
+  } else {
+    servers.sentinel.password = password_from_file(settings.sentinel_password_file);
+  }
 
   if (servers.tls.certificate.empty() != servers.tls.key.empty()) {
     fail("--cert and --key must be used together");

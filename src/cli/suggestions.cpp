@@ -50,8 +50,14 @@ std::string spelling(const Option& option, Origin origin) {
 /// Whether `a` and `b` are equal except for one wrong, missing or extra character, or one swap of
 /// neighbors. With two such edits, many unrelated words would match, such as `force` and `forget`.
 bool is_typo(std::string_view a, std::string_view b) {
-  for (; !a.empty() && !b.empty() && a.front() == b.front(); b.remove_prefix(1)) a.remove_prefix(1);
-  for (; !a.empty() && !b.empty() && a.back() == b.back(); b.remove_suffix(1)) a.remove_suffix(1);
+  while (!a.empty() && !b.empty() && a.front() == b.front()) {
+    a.remove_prefix(1);
+    b.remove_prefix(1);
+  }
+  while (!a.empty() && !b.empty() && a.back() == b.back()) {
+    a.remove_suffix(1);
+    b.remove_suffix(1);
+  }
 
   if (a.size() <= 1 && b.size() <= 1) return true;
   return a.size() == 2 && b.size() == 2 && a[0] == b[1] && a[1] == b[0];
@@ -63,10 +69,9 @@ std::vector<std::string> known_names(Origin origin) {
   if (origin == Origin::environment)
     names = {"REDLOCK_RUN_PASSWORD", "REDLOCK_RUN_SENTINEL_PASSWORD"};
   for (const Option& option : all_options()) {
-    if (origin == Origin::command_line ? option.name().starts_with("--")
-                                       : option.is_presettable()) {
-      names.push_back(spelling(option, origin));
-    }
+    const bool is_candidate =
+        origin == Origin::command_line ? option.name().starts_with("--") : option.is_presettable();
+    if (is_candidate) names.push_back(spelling(option, origin));
   }
   return names;
 }

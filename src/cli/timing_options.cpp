@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <optional>
 
 #include "base/assert.h"
 #include "base/duration.h"
@@ -35,6 +36,18 @@ core::Timing auto_timing(const Settings& settings, Duration interval) {
   return with_options(settings, core::Timing::for_auto_ttl(ttl));
 }
 
+/// The timing of --ttl auto, if it is valid and has a longer TTL than both `ttl` and the default.
+std::optional<core::Timing> advised_timing(const Settings& settings, Duration ttl,
+                                           Duration interval) {
+  const bool checks_all_jobs = settings.action == config::Action::check && !settings.schedule;
+  const core::Timing advised =
+      auto_timing(settings, checks_all_jobs ? Duration::infinite() : interval);
+
+  if (advised.ttl <= std::max(ttl, core::kDefaultTtl)) return std::nullopt;
+  if (core::check(advised) != core::TimingError::none) return std::nullopt;
+  return advised;
+}
+
 /// Finds the shortest TTL, in whole seconds, that fits the other options; kMaxTtl must fit them.
 /// Binary search works because the sum of the defaults grows more slowly than the TTL.
 std::int64_t shortest_ttl_seconds(const Settings& settings) {
@@ -42,7 +55,11 @@ std::int64_t shortest_ttl_seconds(const Settings& settings) {
   std::int64_t valid = core::kMaxTtl.ms() / 1000;
   while (valid - invalid > 1) {
     const std::int64_t middle = (invalid + valid) / 2;
-    (is_valid_ttl(settings, Duration::seconds(middle)) ? valid : invalid) = middle;
+    if (is_valid_ttl(settings, Duration::seconds(middle))) {
+      valid = middle;
+    } else {
+      invalid = middle;
+    }
   }
   return valid;
 }
@@ -73,34 +90,37 @@ std::string timing_error_text(const Settings& settings, core::TimingError error)
       format_duration(timing.kill_margin), format_duration(timing.drift()), remedy);
 }
 
-}  // namespace
-
-void resolve_timing(Settings& settings) {
-  const store::StartDetails& times = settings.lock.occurrence.details;
-  const Duration interval = to_duration(times.next_due - times.due);
-  const core::Timing timing = settings.lock.has_auto_ttl
-                                  ? auto_timing(settings, interval)
-                                  : with_options(settings, core::Timing::for_ttl(settings.ttl));
-  settings.lock.timing = timing;
-
-  const bool checks_all_jobs = settings.action == config::Action::check && !settings.schedule;
-  const core::Timing advised =
-      auto_timing(settings, checks_all_jobs ? Duration::infinite() : interval);
-  if (advised.ttl > std::max(timing.ttl, core::kDefaultTtl) &&
-      core::check(advised) == core::TimingError::none)
-    settings.lock.auto_timing = advised;
-
-  settings.tree.kill_after_given = settings.kill_after.has_value();
-  settings.inspect.waits_for_all = settings.connect_timeout.has_value();
-  settings.lock.min_uptime =
-      settings.min_uptime.value_or(settings.servers.urls.size() >= 3 ? timing.ttl : Duration());
-
+void check_timing(const Settings& settings) {
+  const core::Timing& timing = settings.lock.timing;
   if (timing.node_timeout == Duration()) fail("--node-timeout must be greater than 0");
   if (timing.connect_timeout == Duration()) {
     fail("--connect-timeout must be greater than 0; use inf for no limit");
   }
-  if (const core::TimingError error = core::check(timing); error != core::TimingError::none)
+
+  const core::TimingError error = core::check(timing);
+  if (error != core::TimingError::none)
     fail(timing_error_text(settings, error), config::kExitConfig);
+}
+
+}  // namespace
+
+void resolve_timing(Settings& settings) {
+  config::LockConfig& lock = settings.lock;
+  const store::StartDetails& times = lock.occurrence.details;
+  const Duration interval = to_duration(times.next_due - times.due);
+  if (lock.has_auto_ttl) {
+    lock.timing = auto_timing(settings, interval);
+  } else {
+    lock.timing = with_options(settings, core::Timing::for_ttl(settings.ttl));
+  }
+  lock.auto_timing = advised_timing(settings, lock.timing.ttl, interval);
+
+  const Duration default_uptime = settings.servers.urls.size() >= 3 ? lock.timing.ttl : Duration();
+  lock.min_uptime = settings.min_uptime.value_or(default_uptime);
+  settings.tree.kill_after_given = settings.kill_after.has_value();
+  settings.inspect.waits_for_all = settings.connect_timeout.has_value();
+
+  check_timing(settings);
 }
 
 }  // namespace redlock::cli

@@ -4,7 +4,6 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
-#include <utility>
 
 #include "base/assert.h"
 #include "base/duration.h"
@@ -43,7 +42,8 @@ const char* limit_text(core::WaitLimit::Source source) {
 /// Empty if no run is known to be ahead. The count is only a bound; see Lease::max_runs_ahead().
 std::string runs_ahead_text(const core::Lease& lease) {
   const std::uint64_t ahead = lease.max_runs_ahead().value_or(0);
-  return ahead == 0 ? "" : fmt::format(" (at most {} run{} ahead)", ahead, ahead == 1 ? "" : "s");
+  if (ahead == 0) return {};
+  return fmt::format(" (at most {} run{} ahead)", ahead, ahead == 1 ? "" : "s");
 }
 
 }  // namespace
@@ -161,7 +161,10 @@ void AcquireLogger::on(const core::Spawn& spawn, TimePoint) {
 
 void AcquireLogger::tick(TimePoint now) {
   stall_.expect_timer(waiting() ? std::max(run_.wakeup(), now) : TimePoint::never());
-  if (run_.lease().waits_for_servers() && !std::exchange(outage_logged_, true)) log_outage(now);
+  if (run_.lease().waits_for_servers() && !outage_logged_) {
+    outage_logged_ = true;
+    log_outage(now);
+  }
 
   if (now < progress_.due_at()) return;
   if (waiting()) {
@@ -179,8 +182,8 @@ std::string AcquireLogger::describe_holder(TimePoint now) const {
   // Mentions the earlier start, because "ran on HOST" alone suggests that this occurrence is done.
   const std::optional<core::ServerReport>& report = run_.lease().last_held();
   const bool retained = config_.lock.occurrence.exists() && report && report->holder.is_retained;
-  return (retained ? "the lock is retained after an earlier start, which " : "") +
-         holder_text(run_.lease(), config_.lock.slot_keys, now);
+  const char* const prefix = retained ? "the lock is retained after an earlier start, which " : "";
+  return prefix + holder_text(run_.lease(), config_.lock.slot_keys, now);
 }
 
 core::WaitLimit AcquireLogger::current_limit(bool is_held) const {
@@ -247,10 +250,9 @@ void AcquireLogger::log_outage(TimePoint now) {
   if (limit.has_passed(kBriefOutage)) return;
 
   const std::optional<Duration> span = limit.span();
-  log_.warning(fmt::format("{} for {}: {}",
-                           span ? "waiting up to " + format_duration(*span) : "waiting",
-                           servers_.size() == 1 ? "the server" : "a quorum of the servers",
-                           reasons_.of_refusal(true, now)));
+  const std::string wait = span ? "waiting up to " + format_duration(*span) : "waiting";
+  const char* const awaited = servers_.size() == 1 ? "the server" : "a quorum of the servers";
+  log_.warning(fmt::format("{} for {}: {}", wait, awaited, reasons_.of_refusal(true, now)));
 }
 
 void AcquireLogger::warn_about_long_wait() {
@@ -282,17 +284,17 @@ void AcquireLogger::log_acquired(const core::Granted& granted, TimePoint now) {
     return;
   }
 
-  const std::string slot =
-      slots() > 1
-          ? fmt::format("slot {} of {} ", core::slot_of(granted.attempt, slots()) + 1, slots())
-          : "";
+  std::string slot;
+  if (slots() > 1)
+    slot = fmt::format("slot {} of {} ", core::slot_of(granted.attempt, slots()) + 1, slots());
   log_.info(fmt::format("{}acquired in {:.1f}ms, fencing token {}", slot, ms, granted.fence.get()));
 
   const config::OccurrenceConfig& occurrence = config_.lock.occurrence;
   if (!occurrence.exists()) return;
-  log_.info(fmt::format(
-      "{}, attempt {}{}", occurrence_name(occurrence.id), run_.lease().other_starts().size() + 1,
-      occurrence.max_starts == 0 ? "" : fmt::format(" of {}", occurrence.max_starts)));
+  const std::size_t attempt = run_.lease().other_starts().size() + 1;
+  std::string text = fmt::format("{}, attempt {}", occurrence_name(occurrence.id), attempt);
+  if (occurrence.max_starts != 0) text += fmt::format(" of {}", occurrence.max_starts);
+  log_.info(text);
 }
 
 /// Reports a previous holder without a result. Only the next holder sees it, so it is logged once.
@@ -337,8 +339,9 @@ void AcquireLogger::log_polling_fallback(const core::ServerReply& reply) {
   const core::Outcome& outcome = reply.outcome;
   const bool held =
       outcome.reply_code == core::ReplyCode::held || outcome.reply_code == core::ReplyCode::gone;
-  if (!held || outcome.reason.empty() || std::exchange(polling_logged_, true)) return;
+  if (!held || outcome.reason.empty() || polling_logged_) return;
 
+  polling_logged_ = true;
   log_.info(fmt::format(
       "{} cannot send release notifications: {}; polling instead (the wait queue requires "
       "+subscribe +unsubscribe +publish +zadd +zrange +zrank +zrem on its channels and keys)",
@@ -356,8 +359,9 @@ void AcquireLogger::log_hidden_pause(const core::ServerReply& reply) {
 void AcquireLogger::log_already_done() {
   const core::Start success = run_.lease().result().value_or(core::Start());
   const bool signalled = store::details_of(success).forwarded_signal != 0;
-  log_.warning(already_done_text(
-      config_.lock, origin_text(success) + (signalled ? " and " + ending_text(success) : "")));
+  std::string details = origin_text(success);
+  if (signalled) details += " and " + ending_text(success);
+  log_.warning(already_done_text(config_.lock, details));
 }
 
 /// Warns that no attempts are left; that is no error, because the failed run has logged its own. If

@@ -18,7 +18,8 @@ void CommandLogger::on(const core::Started&, TimePoint) {
 
   const bool warns =
       was_granted_ && !config_.lock.outer_lease && log_.is_enabled(LogLevel::warning);
-  const std::string warning = warns ? remote_command_warning(config_.tree.command) : "";
+  if (!warns) return;
+  const std::string warning = remote_command_warning(config_.tree.command);
   if (!warning.empty()) log_.warning(warning);
 }
 
@@ -49,38 +50,46 @@ void CommandLogger::on(const core::StopTree& stop, TimePoint) {
     return log_.error(
         fmt::format("COMMAND ran for {} (--max-run): stopping it with {}", limit, signal));
   }
+
+  const std::string status =
+      command_status_->signalled ? "" : fmt::format(" with status {}", command_status_->value);
   log_.error(fmt::format(
       "COMMAND has ended{}, but its leftover processes reached {} (--max-run): stopping them with "
       "{}; the run counts as failed and may be repeated; see --leftover",
-      command_status_->signalled ? "" : fmt::format(" with status {}", command_status_->value),
-      limit, signal));
+      status, limit, signal));
 }
 
 void CommandLogger::on(const core::CommandEnded& ended, TimePoint) {
   command_status_ = ended.status;
   const core::CommandStatus& status = ended.status;
-  if (log_.is_enabled(LogLevel::info)) {
-    log_.info(status.signalled
-                  ? fmt::format("COMMAND was terminated by {}", os::signal_name(status.value))
-                  : fmt::format("COMMAND exited with status {}", status.value));
+  if (!log_.is_enabled(LogLevel::info)) return;
+
+  if (status.signalled) {
+    log_.info(fmt::format("COMMAND was terminated by {}", os::signal_name(status.value)));
+  } else {
+    log_.info(fmt::format("COMMAND exited with status {}", status.value));
   }
 }
 
 void CommandLogger::on(const core::Finish& finish, TimePoint) {
   const core::Verdict& verdict = finish.verdict;
   const std::string& command = config_.tree.command.front();
+  const bool has_signal = verdict.ending == core::Ending::interrupted ||
+                          verdict.ending == core::Ending::command_killed ||
+                          verdict.forwarded_signal != 0;
+  const bool servers_failed =
+      verdict.ending == core::Ending::unavailable || verdict.ending == core::Ending::denied;
+
   if (verdict.ending == core::Ending::not_executable) {
     log_.error(exec_error_text(config_, verdict.value));
   } else if (verdict.ending == core::Ending::not_started) {
     const std::string where =
         failed_cgroup_.empty() ? "" : fmt::format(" in cgroup '{}'", failed_cgroup_);
     log_.error(fmt::format("cannot start '{}'{}: {}", command, where, ::strerror(verdict.value)));
-  } else if (verdict.ending == core::Ending::interrupted ||
-             verdict.ending == core::Ending::command_killed || verdict.forwarded_signal != 0) {
+  } else if (has_signal) {
     log_signal(verdict);
-  } else if ((verdict.ending == core::Ending::unavailable ||
-              verdict.ending == core::Ending::denied) &&
-             config_.lock.on_error == config::OnError::run && run_.lease().is_late()) {
+  } else if (servers_failed && config_.lock.on_error == config::OnError::run &&
+             run_.lease().is_late()) {
     log_.error("COMMAND was not started despite --on-error run, because --max-delay has passed");
   }
 }
@@ -100,11 +109,9 @@ void CommandLogger::log_signal(const core::Verdict& verdict) {
   if (verdict.ending == core::Ending::interrupted) {
     text = fmt::format("received {} before COMMAND was started", signal);
   } else if (exited) {
-    text =
-        fmt::format("COMMAND exited with status {} after a forwarded {}{}", verdict.value, signal,
-                    verdict.is_success() ? ", which counts as a success; check whether its work "
-                                           "was completed"
-                                         : "");
+    text = fmt::format("COMMAND exited with status {} after a forwarded {}", verdict.value, signal);
+    if (verdict.is_success())
+      text += ", which counts as a success; check whether its work was completed";
   } else {
     text = fmt::format("COMMAND was terminated by {}{}{}",
                        number == received_signal_ ? "a forwarded " : "", signal,

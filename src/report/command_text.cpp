@@ -110,29 +110,34 @@ std::string list_processes(const std::vector<pid_t>& pids) {
   for (const pid_t pid : pids) {
     char name[16];
     os::process_name(pid, name);
-    text += fmt::format("{}{} ({}{}{})", text.empty() ? "pid " : ", ", pid, name,
-                        is_uninterruptible(pid) ? ", uninterruptible" : "",
-                        lacks_kill_permission(pid) ? ", no permission to kill" : "");
+    text += text.empty() ? "pid " : ", ";
+    text += fmt::format("{} ({}", pid, name);
+    if (is_uninterruptible(pid)) text += ", uninterruptible";
+    if (lacks_kill_permission(pid)) text += ", no permission to kill";
+    text += ')';
   }
   return text;
 }
 
 std::string leftover_text(const std::vector<pid_t>& pids, core::Leftover policy, int signal) {
-  const std::string cause = fmt::format(
-      "COMMAND has ended{}, but processes that it started still run: {}",
-      signal == 0 ? "" : " after a forwarded " + os::signal_name(signal), list_processes(pids));
+  const std::string after = signal == 0 ? "" : " after a forwarded " + os::signal_name(signal);
+  const std::string cause =
+      fmt::format("COMMAND has ended{}, but processes that it started still run: {}", after,
+                  list_processes(pids));
 
   switch (policy) {
-    case core::Leftover::wait:
+    case core::Leftover::wait: {
+      const bool misses_daemons = signal != 0 && std::ranges::any_of(pids, has_left_session);
+      const char* const daemons =
+          misses_daemons ? "; daemons that have left its session do not get that signal" : "";
       // -k is no remedy without a signal, because only that starts its grace period.
-      return fmt::format(
-          "{}{}; holding the lock until they exit; use {} to stop them", cause,
-          signal != 0 && std::ranges::any_of(pids, has_left_session)
-              ? "; daemons that have left its session do not get that signal"
-              : "",
+      const char* const remedy =
           signal != 0
               ? "--leftover kill or -k"
-              : "--leftover release for a server that was started on purpose, or --leftover kill");
+              : "--leftover release for a server that was started on purpose, or --leftover kill";
+      return fmt::format("{}{}; holding the lock until they exit; use {} to stop them", cause,
+                         daemons, remedy);
+    }
     case core::Leftover::kill:
       return cause + "; stopping them (--leftover kill)";
     case core::Leftover::release:

@@ -32,10 +32,11 @@ WallTime end_time(const store::Pause& pause) {
 }  // namespace
 
 std::string pause_text(const store::Pause& pause) {
-  const std::string until = pause.remaining.is_infinite()
-                                ? "--resume"
-                                : fmt::format("{} ({} left)", local_time(end_time(pause)),
-                                              format_duration(pause.remaining));
+  std::string until = "--resume";
+  if (!pause.remaining.is_infinite()) {
+    const std::string end = local_time(end_time(pause));
+    until = fmt::format("{} ({} left)", end, format_duration(pause.remaining));
+  }
   return fmt::format("paused by {} until {}{}", user_and_host(pause.origin), until,
                      note_suffix(pause.origin));
 }
@@ -64,8 +65,8 @@ std::string holder_text(const std::string& token, const std::optional<store::Hol
   } else if (holder) {
     note = note_suffix(*holder);
     if (holder->finished && !left.is_infinite()) {
-      return fmt::format("ran on {}{} at {}, free again in {}{}", holder->host,
-                         holder->user.empty() ? "" : " (user " + holder->user + ")",
+      const std::string user = holder->user.empty() ? "" : " (user " + holder->user + ")";
+      return fmt::format("ran on {}{} at {}, free again in {}{}", holder->host, user,
                          local_time(holder->since), format_duration(left), note);
     }
 
@@ -76,12 +77,10 @@ std::string holder_text(const std::string& token, const std::optional<store::Hol
   }
 
   if (left.is_infinite()) {
-    return text +
-           fmt::format(
-               "; it never expires: the key '{}' has no TTL; delete it manually if its "
-               "holder is no longer running",
-               printable(key.get())) +
-           note;
+    return fmt::format(
+        "{}; it never expires: the key '{}' has no TTL; delete it manually if its holder is no "
+        "longer running{}",
+        text, printable(key.get()), note);
   }
   return text + fmt::format(", lease ends in {}{}", format_duration(left), note);
 }
@@ -99,11 +98,10 @@ std::string holder_text(const core::Lease& lease, const std::vector<LockKey>& sl
 
   // Pass the key of `report->slot`, although `holder` may be that of a slot that expires earlier.
   // The text names the key only if it has no TTL, and then no other slot expires earlier.
-  const std::string text = holder_text(holder.token, store::parse_holder(holder.token), left,
-                                       slot_keys.at(report->slot));
-  return slots == 1 || holder.is_pause
-             ? text
-             : fmt::format("all {} slots are in use; next to expire: {}", slots, text);
+  std::string text = holder_text(holder.token, store::parse_holder(holder.token), left,
+                                 slot_keys.at(report->slot));
+  if (slots == 1 || holder.is_pause) return text;
+  return fmt::format("all {} slots are in use; next to expire: {}", slots, text);
 }
 
 std::string break_text(const std::string& by) {

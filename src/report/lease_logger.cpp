@@ -78,7 +78,8 @@ void LeaseLogger::on(const core::Retaken& retaken, TimePoint) {
 }
 
 void LeaseLogger::on(const core::KillGuard&, TimePoint) {
-  if (run_.supervision().started() || std::exchange(loss_logged_, true)) return;
+  if (run_.supervision().started() || loss_logged_) return;
+  loss_logged_ = true;
   log_.error(fmt::format(
       "lease abandoned: timed out starting '{}'; check that its file system is responding",
       config_.tree.command.front()));
@@ -92,7 +93,10 @@ void LeaseLogger::on(const core::GuardDied&, TimePoint) {
 
 void LeaseLogger::on(const core::Send& send, TimePoint now) {
   if (send.request.kind == core::RequestKind::release) retention_ = send.request.keep;
-  if (send.request.end && !std::exchange(releasing_, true)) slow_release_at_ = now + kSlowRelease;
+  if (send.request.end && !releasing_) {
+    releasing_ = true;
+    slow_release_at_ = now + kSlowRelease;
+  }
 }
 
 void LeaseLogger::on(const core::Released& released, TimePoint now) {
@@ -197,10 +201,13 @@ void LeaseLogger::log_or_defer(std::string text) {
 void LeaseLogger::log_unrecorded() {
   const std::optional<core::Start>& result = run_.lease().result();
   const bool succeeded = result && result->state == core::Start::State::succeeded;
-  log_.error(fmt::format("cannot record the {} of {}{}: {}{}", succeeded ? "success" : "failure",
-                         occurrence_name(config_.lock.occurrence.id),
-                         servers_.size() > 1 ? " on a quorum" : "", reasons_.of_release(),
-                         succeeded ? "; other runs may repeat it or report it as failed" : ""));
+  const char* const where = servers_.size() > 1 ? " on a quorum" : "";
+
+  std::string text =
+      fmt::format("cannot record the {} of {}{}: {}", succeeded ? "success" : "failure",
+                  occurrence_name(config_.lock.occurrence.id), where, reasons_.of_release());
+  if (succeeded) text += "; other runs may repeat it or report it as failed";
+  log_.error(text);
 }
 
 void LeaseLogger::log_server_warnings(TimePoint now, bool last) {

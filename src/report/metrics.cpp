@@ -53,7 +53,8 @@ Values parse(std::string_view text, std::string& others) {
   Values values;
   for (const std::string_view line : split_words(text, "\n")) {
     const std::size_t space = line.rfind(' ');
-    if (std::ranges::count(kMetrics, metric_name(line), &Metric::name) == 0) {
+    const bool is_ours = std::ranges::count(kMetrics, metric_name(line), &Metric::name) > 0;
+    if (!is_ours) {
       others.append(line) += '\n';
     } else if (!line.starts_with('#') && space != std::string_view::npos) {
       values[std::string(line.substr(0, space))] = line.substr(space + 1);
@@ -62,25 +63,35 @@ Values parse(std::string_view text, std::string& others) {
   return values;
 }
 
+/// The bytes for which the escapes at the start of `text`, such as `\x01`, stand.
+std::string leading_escaped_bytes(std::string_view text) {
+  std::string bytes;
+  while (text.starts_with("\\x") && text.size() >= 4) {
+    unsigned char byte = 0;
+    std::from_chars(text.data() + 2, text.data() + 4, byte, 16);
+    if (!text.starts_with(escaped_byte(static_cast<char>(byte)))) break;
+    bytes += static_cast<char>(byte);
+    text.remove_prefix(4);
+  }
+  return bytes;
+}
+
 /// Escapes the backslash of a literal such as `\x01` in `text`. printable() writes the same for a
 /// control character, and two names must not share a label.
 std::string with_distinct_escapes(std::string_view text) {
   std::string result;
   while (!text.empty()) {
-    std::string bytes;
-    for (std::string_view rest = text; rest.starts_with("\\x") && rest.size() >= 4;
-         rest.remove_prefix(4)) {
-      unsigned char byte = 0;
-      std::from_chars(rest.data() + 2, rest.data() + 4, byte, 16);
-      if (!rest.starts_with(escaped_byte(static_cast<char>(byte)))) break;
-      bytes += static_cast<char>(byte);
-    }
-
+    const std::string bytes = leading_escaped_bytes(text);
     // A literal such as `\x2d` in a systemd unit name is kept, because printable() never writes it.
     const bool is_ambiguous = !bytes.empty() && printable(bytes).starts_with('\\');
-    const std::size_t length = bytes.empty() || is_ambiguous ? 1 : 4 * first_character(bytes).bytes;
-    result += is_ambiguous ? escaped_byte('\\') : std::string(text.substr(0, length));
-    text.remove_prefix(length);
+    if (is_ambiguous) {
+      result += escaped_byte('\\');
+      text.remove_prefix(1);
+    } else {
+      const std::size_t length = bytes.empty() ? 1 : 4 * first_character(bytes).bytes;
+      result += text.substr(0, length);
+      text.remove_prefix(length);
+    }
   }
   return result;
 }
@@ -139,9 +150,11 @@ std::string metrics_text(const config::LockConfig& lock, const RunRecord& record
   if (lock.occurrence.exists()) {
     const std::string series = fmt::format("{}{{{},", kOccurrenceInfo, label);
     std::erase_if(values, [&series](const auto& value) { return value.first.starts_with(series); });
-    values[fmt::format(R"({}occurrence="{}",outcome="{}"}})", series,
-                       backslash_escaped(printable_occurrence(lock.occurrence.id), kSpecialInLabel),
-                       core::result_name(verdict))] = "1";
+    const std::string id =
+        backslash_escaped(printable_occurrence(lock.occurrence.id), kSpecialInLabel);
+    const std::string info =
+        fmt::format(R"({}occurrence="{}",outcome="{}"}})", series, id, core::result_name(verdict));
+    values[info] = "1";
   }
 
   if (record.command) {

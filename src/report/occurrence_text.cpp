@@ -29,7 +29,13 @@ std::string shell_argument(std::string_view value, const char* placeholder) {
     return std::string(value);
 
   std::string quoted = "'";
-  for (const char c : value) quoted += c == '\'' ? std::string(R"('\'')") : std::string(1, c);
+  for (const char c : value) {
+    if (c == '\'') {
+      quoted += R"('\'')";
+    } else {
+      quoted += c;
+    }
+  }
   return quoted + '\'';
 }
 
@@ -96,8 +102,9 @@ std::string exhausted_text(const config::LockConfig& lock, const core::Starts& s
     if (last.state == core::Start::State::running) text += "; check whether its work was completed";
   }
 
-  return fmt::format("{}; to retry, use --attempts {}, or first use {}", text,
-                     starts.size() < core::kMaxStarts ? std::to_string(starts.size() + 1) : "inf",
+  const std::string attempts =
+      starts.size() < core::kMaxStarts ? std::to_string(starts.size() + 1) : "inf";
+  return fmt::format("{}; to retry, use --attempts {}, or first use {}", text, attempts,
                      forget_arguments(lock));
 }
 

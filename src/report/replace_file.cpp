@@ -53,7 +53,8 @@ bool write_all(int fd, std::string_view text) {
 /// Writes to an existing file. Returns 0 or an errno.
 int write_in_place(const std::string& path, int flags, std::string_view text) {
   const UniqueFd file(::open(path.c_str(), O_WRONLY | O_CLOEXEC | flags));
-  return file && write_all(file.get(), text) ? 0 : errno;
+  if (!file || !write_all(file.get(), text)) return errno;
+  return 0;
 }
 
 /// The file that a path leads to after following symbolic links, which a rename must not replace.
@@ -76,7 +77,8 @@ Target open_target(const std::string& path, WriteMode mode, int parent) {
     if (!file) return {};
 
     if (mode == WriteMode::shared && ::flock(file.get(), LOCK_EX | LOCK_NB) != 0) {
-      if (!std::exchange(has_waited, true)) send_status(parent, kWaitingForLock);
+      if (!has_waited) send_status(parent, kWaitingForLock);
+      has_waited = true;
       static_cast<void>(::flock(file.get(), LOCK_EX));
     }
 
@@ -123,7 +125,8 @@ int write_and_rename(const std::string& path, std::string_view text) {
   const int error = errno;
   ::unlink(temporary.c_str());
   // Overwrite in place if the group would lose access, or if the file is a bind mount (EBUSY).
-  return !keeps_group || error == EBUSY ? write_in_place(path, O_TRUNC, text) : error;
+  if (!keeps_group || error == EBUSY) return write_in_place(path, O_TRUNC, text);
+  return error;
 }
 
 /// Does the work of replace_file() in the child process. Returns 0 or an errno.
@@ -144,7 +147,8 @@ int update(const std::string& path, WriteMode mode, const ContentBuilder& build_
 
   if (mode == WriteMode::exclusive) return write_and_rename(target.path, build_content(""));
   const Result<std::string> before = read_small_file(target.path, kMaxSharedFileSize);
-  return before.ok() ? write_and_rename(target.path, build_content(before.value())) : EFBIG;
+  if (!before.ok()) return EFBIG;
+  return write_and_rename(target.path, build_content(before.value()));
 }
 
 }  // namespace
@@ -181,7 +185,8 @@ std::optional<Error> replace_file(const std::string& path, WriteMode mode,
 
   child->wait();
   if (!received) return failure("the writer process was killed");
-  return last_status() == 0 ? std::nullopt : std::optional(failure(std::strerror(last_status())));
+  if (last_status() != 0) return failure(std::strerror(last_status()));
+  return std::nullopt;
 }
 
 }  // namespace redlock::report

@@ -67,13 +67,16 @@ std::string ServerWarnings::unavailable_warning(TimePoint now, bool last) const 
   if (!due || all.empty()) return {};
 
   const bool enough = names_.size() - all.size() >= core::quorum_of(names_.size());
-  return fmt::format(
-      "{} of {} servers {} unavailable: {}; {}", all.size(), names_.size(),
-      all.size() == 1 ? "is" : "are", fmt::join(all, "; "),
-      enough ? (all.size() == 1 ? "a quorum still holds the lease; check the unavailable server"
-                                : "a quorum still holds the lease; check the unavailable servers")
-             : fmt::format("the lease ends in {} unless they recover",
-                           format_duration(std::max(lease_.valid_until() - now, Duration()))));
+  std::string outlook;
+  if (enough) {
+    outlook = "a quorum still holds the lease; check the unavailable server";
+    if (all.size() > 1) outlook += 's';
+  } else {
+    const Duration left = std::max(lease_.valid_until() - now, Duration());
+    outlook = fmt::format("the lease ends in {} unless they recover", format_duration(left));
+  }
+  return fmt::format("{} of {} servers {} unavailable: {}; {}", all.size(), names_.size(),
+                     all.size() == 1 ? "is" : "are", fmt::join(all, "; "), outlook);
 }
 
 std::string ServerWarnings::duplicate_warning() const {
@@ -140,8 +143,10 @@ std::string FailureReasons::of_server(std::size_t server, bool include_held, Tim
     return too_slow(report);
   }
   if (report.reply_code == core::ReplyCode::granted) return {};
-  if (report.reply_code == core::ReplyCode::held)
-    return !include_held ? "" : report.holder.is_pause ? "paused" : "held by another client";
+  if (report.reply_code == core::ReplyCode::held) {
+    if (!include_held) return {};
+    return report.holder.is_pause ? "paused" : "held by another client";
+  }
   if (!report.reason.empty()) return strip_trailing_period(report.reason);
 
   // If this attempt has only just started, the error of the previous one is more informative.
@@ -164,18 +169,19 @@ std::string FailureReasons::of_servers(bool include_held, TimePoint now) const {
   std::vector<std::string> open;
   for (std::size_t i = 0; i < servers_.size(); ++i) {
     const std::string reason = of_server(i, include_held, now);
-    if (!reason.empty()) all.push_back(servers_[i] + ": " + reason);
-
     const bool awaits_reply = !lease_.report(ServerIndex(i)).awaiting_since.is_never();
-    if (!reason.empty() || !awaits_reply) continue;
-    const std::string pending = pending_(i);
-    open.push_back(servers_[i] + ": " + (pending.empty() ? "no reply yet" : pending));
+    if (!reason.empty()) {
+      all.push_back(servers_[i] + ": " + reason);
+    } else if (awaits_reply) {
+      const std::string pending = pending_(i);
+      open.push_back(servers_[i] + ": " + (pending.empty() ? "no reply yet" : pending));
+    }
   }
 
   // List servers with pending requests only if the other failures do not explain the result.
   const std::size_t enough = servers_.size() - core::quorum_of(servers_.size()) + 1;
-  if (include_held ? all.size() < enough : all.empty())
-    all.insert(all.end(), open.begin(), open.end());
+  const bool is_explained = include_held ? all.size() >= enough : !all.empty();
+  if (!is_explained) all.insert(all.end(), open.begin(), open.end());
   return fmt::format("{}", fmt::join(all, "; "));
 }
 

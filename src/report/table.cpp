@@ -63,7 +63,10 @@ std::string wrap(std::string_view first, std::string_view text) {
     const bool is_step = paragraph.find(". ") == 1 && is_digit(paragraph.front());
     const std::size_t indent = margin + (is_step ? 3 : 0);
     std::size_t column = margin;
-    if (paragraph.starts_with(' ')) lines += std::exchange(paragraph, {});
+    if (paragraph.starts_with(' ')) {
+      lines += paragraph;
+      paragraph = {};
+    }
 
     while (!paragraph.empty()) {
       const std::string_view word = take_field(paragraph, " ");

@@ -36,7 +36,8 @@ void WaitProgress::start(TimePoint now) {
   // Log the first line after 1 s in CI, and without -w (which shows progress only on a terminal).
   // Otherwise wait 30 s, or cron would mail every short wait. A status line is updated every 1 s.
   const bool early = in_ci_ || !waits_for_lock_;
-  due_at_ = now + (has_status_line_ || early ? kStatusInterval : kWaitLogInterval);
+  const Duration delay = (has_status_line_ || early) ? kStatusInterval : kWaitLogInterval;
+  due_at_ = now + delay;
 }
 
 void WaitProgress::show(const std::string& text, TimePoint now) {
