@@ -182,11 +182,12 @@ constexpr Option kOptions[] = {
     {kLock, "--prefix", "STR", "prefix of the lock's Redis key [lock:]", store_prefix,
      kVerbatim | kAllowEmpty},
     {kLock, "--ttl", "DUR", "lease duration; auto: 30s to 5m, by schedule [30s]", store_ttl,
-     kCommon},
+     kDuration | kCommon},
     {kLock, "--slots", "N", "allow up to N concurrent holders [1]",
      [](Settings& s, Value v) { s.slots = v.integer(1, store::kMaxSlots); }},
     {kLock, "--min-hold", "DUR", "hold the lock for at least DUR [0]",
-     [](Settings& s, Value v) { s.lock.min_hold = hold_duration(s, v, "min-hold"); }, kSafeguard},
+     [](Settings& s, Value v) { s.lock.min_hold = hold_duration(s, v, "min-hold"); },
+     kDuration | kSafeguard},
     {kLock, "--note", "TEXT", "publish TEXT and the user name with a run or pause", store_note,
      kVerbatim | kMayHavePassword},
     {kLock, "--on-error", "MODE",
@@ -214,9 +215,10 @@ constexpr Option kOptions[] = {
      kRejectsVariable},
     {kOnce, "--max-delay", "DUR",
      "with --schedule: do not start COMMAND later than\nDUR after the scheduled time [inf]",
-     store_max_delay, kNoVariable},
+     store_max_delay, kDuration | kNoVariable},
     {kOnce, "--once-per", "DUR", "after a success, retain the lock for 0.9 x DUR",
-     [](Settings& s, Value v) { s.lock.once_per = hold_duration(s, v, "once-per"); }, kSafeguard},
+     [](Settings& s, Value v) { s.lock.once_per = hold_duration(s, v, "once-per"); },
+     kDuration | kSafeguard},
 
     {kWaiting, "-n,--nonblock,--nb,--nonblocking", "",
      "exit immediately if the lock is held (default)",
@@ -226,7 +228,7 @@ constexpr Option kOptions[] = {
        s.lock.wait = v.duration();
        s.wait_origin = v.origin;
      },
-     kCommon},
+     kDuration | kCommon},
     {kWaiting, "-E,--conflict-exit-code", "N", "status if held, paused, exhausted, too late [75]",
      [](Settings& s, Value v) { s.output.held_code = v.integer(0, 255); }, kCommon},
 
@@ -244,13 +246,13 @@ constexpr Option kOptions[] = {
     {kServers, "--sentinel-password-file", "FILE", "read the Sentinel password from FILE",
      [](Settings& s, Value v) { s.sentinel_password_file = v; }},
     {kServers, "--connect-timeout", "DUR", "timeout for reaching the servers [15s]",
-     [](Settings& s, Value v) { s.connect_timeout = v.duration(); }},
+     [](Settings& s, Value v) { s.connect_timeout = v.duration(); }, kDuration},
     {kServers, "--node-timeout", "DUR", "timeout for each reply from a server [ttl/20]",
-     [](Settings& s, Value v) { s.node_timeout = v.duration(); }},
+     [](Settings& s, Value v) { s.node_timeout = v.duration(); }, kDuration},
     {kServers, "--min-uptime", "DUR",
      "exclude servers started less than DUR ago from\nthe quorum [ttl with 3 or more servers, else "
      "0]",
-     [](Settings& s, Value v) { s.min_uptime = lease_duration(v); }, kSafeguard},
+     [](Settings& s, Value v) { s.min_uptime = lease_duration(v); }, kDuration | kSafeguard},
     {kServers, "--wait-replicas", "N", "require N replicas to acknowledge the lock [0]",
      [](Settings& s, Value v) { s.servers.wait_replicas = v.integer(0, 1000); }, kSafeguard},
 
@@ -271,7 +273,7 @@ constexpr Option kOptions[] = {
      [](Settings& s, Value v) {
        if (const Duration limit = v.duration(); limit > Duration()) s.tree.max_run = limit;
      },
-     kCommon},
+     kDuration | kCommon},
     {kJob, "--signal", "SIG", "signal used to stop COMMAND [TERM]",
      [](Settings& s, Value v) { s.tree.stop_signal = v.signal(); }},
     {kJob, "--forward", "MODE",
@@ -281,9 +283,9 @@ constexpr Option kOptions[] = {
        s.tree.forward = v.choice<Forward>({{"all", Forward::all}, {"main", Forward::main}});
      }},
     {kJob, "-k,--kill-after", "DUR", "send SIGKILL DUR after the stop signal\n[5s, at most ttl/4]",
-     [](Settings& s, Value v) { s.kill_after = v.duration(); }},
+     [](Settings& s, Value v) { s.kill_after = v.duration(); }, kDuration},
     {kJob, "--kill-margin", "DUR", "send SIGKILL DUR before the lease expires [ttl/20]",
-     [](Settings& s, Value v) { s.kill_margin = v.duration(); }, kSafeguard},
+     [](Settings& s, Value v) { s.kill_margin = v.duration(); }, kDuration | kSafeguard},
     {kJob, "--leftover", "MODE",
      "if processes remain in COMMAND's session after\nit exits: wait, kill, release [wait]",
      [](Settings& s, Value v) {
@@ -316,18 +318,21 @@ constexpr Option kOptions[] = {
      store_action<Action::history>, kAction | kCommon},
     {kInspection, "--overdue", "DUR",
      "with --history: exit 1 if a scheduled job is more\nthan DUR past its due time, otherwise 0",
-     [](Settings& s, Value v) { s.inspect.overdue = v.duration(); }, kCommon | kNoVariable},
+     [](Settings& s, Value v) { s.inspect.overdue = v.duration(); },
+     kDuration | kCommon | kNoVariable},
     {kInspection, "--within", "DUR",
      "with --history: exit 0 if the job succeeded\nwithin the last DUR, otherwise 1",
-     [](Settings& s, Value v) { s.inspect.within = v.duration(); }, kNoPreset | kMayBeMonths},
+     [](Settings& s, Value v) { s.inspect.within = v.duration(); },
+     kDuration | kNoPreset | kMayBeMonths},
     {kInspection, "--remind", "DUR",
      "with --overdue or --within: print each problem\non one host, and again every DUR",
-     [](Settings& s, Value v) { s.inspect.remind = v.duration(); }, kNoVariable | kMayBeMonths},
+     [](Settings& s, Value v) { s.inspect.remind = v.duration(); },
+     kDuration | kNoVariable | kMayBeMonths},
     {kInspection, "--break", "", "forcibly release the lock NAME", store_action<Action::break_lock>,
      kAction | kCommon},
     {kInspection, "--pause", "DUR",
      "do not start NAME, or the jobs matching GLOB,\non any host for DUR", store_pause,
-     kAction | kRejectsVariable},
+     kDuration | kAction | kRejectsVariable},
     {kInspection, "--resume", "",
      "end the pause of NAME, or of the jobs matching\nGLOB unless it was set by name",
      store_action<Action::resume>, kAction | kRejectsVariable},
@@ -363,6 +368,12 @@ constexpr Option kOptions[] = {
     {kFlock, "-o,--close", "", "ignored; COMMAND inherits no lock descriptor", ignore_option},
     {kFlock, "-F,--no-fork", "", "not supported; a process must renew the lease", reject_no_fork},
 };
+
+static_assert(std::ranges::all_of(kOptions,
+                                  [](const Option& option) {
+                                    return option.value_name != "DUR" || option.has(kDuration);
+                                  }),
+              "an option that takes a duration needs the trait kDuration");
 
 }  // namespace
 

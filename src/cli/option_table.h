@@ -30,6 +30,7 @@ enum OptionTrait : unsigned {
   kSafeguard = 1U << 12U,  ///< the default can weaken the lock, so an empty variable is reported
   kMayHavePassword = 1U << 13U,  ///< messages never show a password in the value
   kMayBeMonths = 1U << 14U,      ///< a duration of a few months is plausible
+  kDuration = 1U << 15U,         ///< takes a duration, so an implausible unit M is reported
 };
 
 struct Option {
@@ -42,7 +43,7 @@ struct Option {
   void (*store)(Settings&, const OptionValue&);
   unsigned traits = 0;
 
-  bool has(unsigned any_of) const { return (traits & any_of) != 0; }
+  constexpr bool has(unsigned any_of) const { return (traits & any_of) != 0; }
   bool is_presettable() const {
     return !has(kAction | kInformation | kNoPreset | kNoVariable | kRejectsVariable);
   }
