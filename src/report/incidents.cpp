@@ -9,13 +9,11 @@
 #include <utility>
 
 #include "base/duration.h"
-#include "base/printable.h"
 #include "base/wall_time.h"
 #include "core/incident.h"
 #include "os/clock.h"
 #include "os/identity.h"
-#include "report/format.h"
-#include "report/holder_text.h"
+#include "report/incident_text.h"
 #include "report/occurrence_text.h"
 #include "schedule/occurrence.h"
 #include "schedule/syntax.h"
@@ -39,11 +37,6 @@ constexpr Seconds kRepeatMemory = std::chrono::days(35);
 
 std::string hash_of(std::string_view text) {
   return fmt::format("{:016x}", store::stable_hash(text));
-}
-
-std::string offset_text(Seconds offset) {
-  return format_duration(to_duration(std::chrono::abs(offset))) +
-         (offset > Seconds(0) ? " ahead of" : " behind");
 }
 
 bool is_skipped(const core::Verdict& verdict) {
@@ -143,26 +136,15 @@ std::vector<std::size_t> IncidentFinder::responsive_servers(TimePoint now) const
   return servers;
 }
 
-Incident IncidentFinder::dropped(Kind kind, std::string cause, std::string detail,
-                                 const std::string& reason) const {
-  return {{kind, std::move(cause), occurrence_.id, std::move(detail)},
-          fmt::format("{} was skipped: {}", occurrence_name(occurrence_.id), reason)};
-}
-
 std::optional<Incident> IncidentFinder::blocked(const core::Verdict& verdict, TimePoint now) const {
   if (!began_in_time_ || !drops_occurrence(config_.lock, lease_, verdict)) return std::nullopt;
 
   const core::KeyHolder& holder = lease_.last_held()->holder;
   // Store the holder's token only for a run: another program's value may be long or a secret.
   const bool is_run = holder.is_running || holder.is_retained;
-  Incident incident =
-      dropped(Kind::held, kSkipCause, is_run ? store::without_note(holder.token) : "",
-              fmt::format("{} (use {} or {}; --history lists further skips): {}",
-                          holder.is_retained ? "the lock is retained after an earlier start"
-                                             : "the lock is taken by other work",
-                          lease_.is_late() ? "a longer --max-delay" : "-w",
-                          holder.is_retained ? "a shorter cooldown" : "--max-run",
-                          holder_text(lease_, config_.lock.slot_keys, now)));
+  const std::string token = is_run ? store::without_note(holder.token) : "";
+  Incident incident{{Kind::held, kSkipCause, occurrence_.id, token},
+                    blocked_text(config_.lock, lease_, now)};
   if (is_run) incident.holder = holder.id;
   return incident;
 }
@@ -178,8 +160,7 @@ std::optional<Incident> IncidentFinder::paused(const core::Verdict& verdict, Tim
 
   const std::string request = fmt::format("{} {} {}", lease_.last_held()->holder.token,
                                           occurrence_.id, config_.lock.wait.ms());
-  return Incident{{.cause = "paused:" + hash_of(request)},
-                  "COMMAND was not started: " + holder_text(lease_, config_.lock.slot_keys, now)};
+  return Incident{{.cause = "paused:" + hash_of(request)}, paused_text(config_.lock, lease_, now)};
 }
 
 std::optional<Incident> IncidentFinder::late(const core::Verdict& verdict) const {
@@ -192,14 +173,8 @@ std::optional<Incident> IncidentFinder::late(const core::Verdict& verdict) const
   const bool held = !began_in_time_ && drops_occurrence(config_.lock, lease_, verdict);
   if (verdict.ending != core::Ending::late && !held) return std::nullopt;
 
-  const std::size_t starts = lease_.other_starts().size();
-  const std::string limit = format_duration(occurrence_.max_delay);
-  return dropped(
-      Kind::late, kSkipCause, limit,
-      fmt::format("{} did not start within {} (--max-delay) of the scheduled time, which was {} "
-                  "ago; to run it now, omit --max-delay",
-                  starts == 0 ? "it" : fmt::format("attempt {}", starts + 1), limit,
-                  format_duration(to_duration(os::wall_now() - occurrence_.details.due))));
+  return Incident{{Kind::late, kSkipCause, occurrence_.id, format_duration(occurrence_.max_delay)},
+                  late_text(occurrence_, lease_.other_starts().size())};
 }
 
 bool IncidentFinder::is_preempted(const core::Verdict& verdict) const {
@@ -217,13 +192,9 @@ std::optional<Incident> IncidentFinder::other_schedule(const core::Verdict& verd
   if (schedule::compare_schedules(own, other) != schedule::Comparison::different_times)
     return std::nullopt;
 
-  Incident incident = dropped(
-      Kind::other_schedule, "schedule:" + hash_of(own), other,
-      fmt::format("it was started {} under a different schedule, '{}' instead of '{}'; give each "
-                  "job its own NAME, and use the same schedule on all hosts",
-                  origin_text(starts.front()), printable(other), own));
-  incident.once_per = store::OncePer::subject_and_cause;
-  return incident;
+  return Incident{{Kind::other_schedule, "schedule:" + hash_of(own), occurrence_.id, other},
+                  other_schedule_text(occurrence_, starts.front()),
+                  store::OncePer::subject_and_cause};
 }
 
 /// Finds an earlier run without a result, unless this run got the lock: AcquireLogger reports it.
@@ -245,15 +216,11 @@ std::optional<Incident> IncidentFinder::unfinished(const core::Verdict& verdict)
 }
 
 std::optional<Incident> IncidentFinder::wrong_clock(const core::Verdict& verdict) const {
-  constexpr const char* kAdvice =
-      "scheduled jobs may run at the wrong time or be skipped; synchronize the clocks";
-
   const std::optional<Seconds> offset = clocks_.server_offset();
   if (offset && std::chrono::abs(*offset) > kMaxClockOffset) {
     // Put the offset in hours into the cause, so that a wrong server is reported by only one host.
     return Incident{{.cause = fmt::format("clock:{}", (*offset + kHour / 3) / kHour)},
-                    fmt::format("the clock of this host is {} that of the server: {}",
-                                offset_text(*offset), kAdvice)};
+                    server_clock_text(*offset)};
   }
 
   if (std::optional<Incident> early = early_success(verdict)) return early;
@@ -262,9 +229,7 @@ std::optional<Incident> IncidentFinder::wrong_clock(const core::Verdict& verdict
   // Tolerates one more TTL, because a retried release makes a run appear up to that much later.
   const Seconds tolerance = kMaxClockOffset + whole_seconds(config_.lock.timing.ttl);
   if (offset || !peer || std::chrono::abs(peer->offset) <= tolerance) return std::nullopt;
-  return Incident{{.cause = "clock"},
-                  fmt::format("the clock of the previous run, {}, was {} that of this host: {}",
-                              origin_text(peer->run.origin), offset_text(peer->offset), kAdvice)};
+  return Incident{{.cause = "clock"}, peer_clock_text(peer->run, peer->offset)};
 }
 
 std::optional<Incident> IncidentFinder::early_success(const core::Verdict& verdict) const {
@@ -286,12 +251,8 @@ std::optional<Incident> IncidentFinder::early_success(const core::Verdict& verdi
   if (ahead <= kMaxClockOffset || started >= occurrence_.details.due - kMaxClockOffset)
     return std::nullopt;
 
-  return dropped(
-      Kind::wrong_clock, "early", store::without_note(success.token),
-      fmt::format("it was done too early, at {}, by a run {}, whose clock was {} that of "
-                  "this host; synchronize the clocks; to run it again, first use {}",
-                  local_time(started), origin_text(success), offset_text(ahead),
-                  forget_arguments(config_.lock)));
+  return Incident{{Kind::wrong_clock, "early", occurrence_.id, store::without_note(success.token)},
+                  early_success_text(config_.lock, success, started, ahead)};
 }
 
 std::optional<Incident> IncidentFinder::either_day(const core::Verdict& verdict) const {
@@ -302,13 +263,9 @@ std::optional<Incident> IncidentFinder::either_day(const core::Verdict& verdict)
   if (!time || polls || !is_skipped(verdict)) return std::nullopt;
 
   const std::string& schedule = occurrence_.details.schedule;
-  return Incident{
-      {Kind::dialect, "dialect:" + hash_of(schedule), time->id, schedule},
-      fmt::format("the start at {} was skipped, because it is not a time of '{}': both day fields "
-                  "must match, but Kubernetes and some other schedulers accept either (to run at "
-                  "those times, use '{}')",
-                  local_time(time->due), schedule, time->portable_text),
-      store::OncePer::subject_and_cause};
+  return Incident{{Kind::dialect, "dialect:" + hash_of(schedule), time->id, schedule},
+                  either_day_text(schedule, *time),
+                  store::OncePer::subject_and_cause};
 }
 
 std::optional<Incident> IncidentFinder::repeated_start(const core::Verdict& verdict) const {
@@ -324,15 +281,9 @@ std::optional<Incident> IncidentFinder::repeated_start(const core::Verdict& verd
   });
   if (own == starts.end()) return std::nullopt;
 
-  return Incident{
-      {Kind::repeated_start, "repeat:" + hash_of(schedule), occurrence_.id, schedule},
-      fmt::format("repeated start skipped: this host already started {} at {}; unless this run is "
-                  "manual, the crontab or timer has more times than --schedule, two jobs share "
-                  "this NAME, or two hosts have the name '{}'; if the extra starts are intended "
-                  "(polling), add --max-delay inf",
-                  occurrence_name(occurrence_.id), local_time(start_time(*own)),
-                  printable(os::host_name())),
-      store::OncePer::subject_and_cause};
+  return Incident{{Kind::repeated_start, "repeat:" + hash_of(schedule), occurrence_.id, schedule},
+                  repeated_start_text(occurrence_.id, *own),
+                  store::OncePer::subject_and_cause};
 }
 
 std::optional<Incident> IncidentFinder::eviction() const {
@@ -343,12 +294,7 @@ std::optional<Incident> IncidentFinder::eviction() const {
   };
   if (!evicted || std::ranges::none_of(evicted->starts, in_use)) return std::nullopt;
 
-  return Incident{
-      {.cause = "eviction"},
-      fmt::format("the record of the recent {} was deleted to make room, so it can run again; "
-                  "spread the IDs "
-                  "over several names, and use --check to verify that the ACL allows the archives",
-                  occurrence_name(evicted->id))};
+  return Incident{{.cause = "eviction"}, eviction_text(evicted->id)};
 }
 
 }  // namespace redlock::report

@@ -71,9 +71,6 @@ class IncidentFinder {
   bool is_preempted(const core::Verdict& verdict) const;
   std::optional<Incident> eviction() const;
   std::vector<std::size_t> responsive_servers(TimePoint now) const;
-  /// An incident of this run's occurrence, which was not started because of `reason`.
-  Incident dropped(store::Notice::Kind kind, std::string cause, std::string detail,
-                   const std::string& reason) const;
 
   const config::Config& config_;
   const config::OccurrenceConfig& occurrence_;

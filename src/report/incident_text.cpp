@@ -1,0 +1,114 @@
+#include "report/incident_text.h"
+
+#include <fmt/format.h>
+
+#include <chrono>
+
+#include "base/duration.h"
+#include "base/printable.h"
+#include "os/clock.h"
+#include "os/identity.h"
+#include "report/format.h"
+#include "report/holder_text.h"
+#include "report/occurrence_text.h"
+#include "store/start_details.h"
+
+namespace redlock::report {
+namespace {
+
+constexpr const char* kClockAdvice =
+    "scheduled jobs may run at the wrong time or be skipped; synchronize the clocks";
+
+std::string offset_text(Seconds offset) {
+  return format_duration(to_duration(std::chrono::abs(offset))) +
+         (offset > Seconds(0) ? " ahead of" : " behind");
+}
+
+std::string skipped_text(const config::OccurrenceConfig& occurrence, const std::string& reason) {
+  return fmt::format("{} was skipped: {}", occurrence_name(occurrence.id), reason);
+}
+
+}  // namespace
+
+std::string blocked_text(const config::LockConfig& lock, const core::Lease& lease, TimePoint now) {
+  const bool is_retained = lease.last_held()->holder.is_retained;
+  const char* const cause = is_retained ? "the lock is retained after an earlier start"
+                                        : "the lock is taken by other work";
+  const char* const wait_longer = lease.is_late() ? "a longer --max-delay" : "-w";
+  const char* const free_sooner = is_retained ? "a shorter cooldown" : "--max-run";
+
+  const std::string reason =
+      fmt::format("{} (use {} or {}; --history lists further skips): {}", cause, wait_longer,
+                  free_sooner, holder_text(lease, lock.slot_keys, now));
+  return skipped_text(lock.occurrence, reason);
+}
+
+std::string paused_text(const config::LockConfig& lock, const core::Lease& lease, TimePoint now) {
+  return "COMMAND was not started: " + holder_text(lease, lock.slot_keys, now);
+}
+
+std::string late_text(const config::OccurrenceConfig& occurrence, std::size_t starts) {
+  const std::string subject = starts == 0 ? "it" : fmt::format("attempt {}", starts + 1);
+  const Duration delay = to_duration(os::wall_now() - occurrence.details.due);
+
+  const std::string reason = fmt::format(
+      "{} did not start within {} (--max-delay) of the scheduled time, which was {} "
+      "ago; to run it now, omit --max-delay",
+      subject, format_duration(occurrence.max_delay), format_duration(delay));
+  return skipped_text(occurrence, reason);
+}
+
+std::string other_schedule_text(const config::OccurrenceConfig& occurrence,
+                                const core::Start& start) {
+  const std::string reason = fmt::format(
+      "it was started {} under a different schedule, '{}' instead of '{}'; give each "
+      "job its own NAME, and use the same schedule on all hosts",
+      origin_text(start), printable(store::details_of(start).schedule),
+      occurrence.details.schedule);
+  return skipped_text(occurrence, reason);
+}
+
+std::string either_day_text(std::string_view schedule, const schedule::EitherDayTime& time) {
+  return fmt::format(
+      "the start at {} was skipped, because it is not a time of '{}': both day fields "
+      "must match, but Kubernetes and some other schedulers accept either (to run at "
+      "those times, use '{}')",
+      local_time(time.due), schedule, time.portable_text);
+}
+
+std::string repeated_start_text(std::string_view id, const core::Start& start) {
+  return fmt::format(
+      "repeated start skipped: this host already started {} at {}; unless this run is "
+      "manual, the crontab or timer has more times than --schedule, two jobs share "
+      "this NAME, or two hosts have the name '{}'; if the extra starts are intended "
+      "(polling), add --max-delay inf",
+      occurrence_name(id), local_time(start_time(start)), printable(os::host_name()));
+}
+
+std::string server_clock_text(Seconds offset) {
+  return fmt::format("the clock of this host is {} that of the server: {}", offset_text(offset),
+                     kClockAdvice);
+}
+
+std::string peer_clock_text(const core::PastRun& run, Seconds offset) {
+  return fmt::format("the clock of the previous run, {}, was {} that of this host: {}",
+                     origin_text(run.origin), offset_text(offset), kClockAdvice);
+}
+
+std::string early_success_text(const config::LockConfig& lock, const core::Start& success,
+                               WallTime started, Seconds ahead) {
+  const std::string reason = fmt::format(
+      "it was done too early, at {}, by a run {}, whose clock was {} that of "
+      "this host; synchronize the clocks; to run it again, first use {}",
+      local_time(started), origin_text(success), offset_text(ahead), forget_arguments(lock));
+  return skipped_text(lock.occurrence, reason);
+}
+
+std::string eviction_text(std::string_view id) {
+  return fmt::format(
+      "the record of the recent {} was deleted to make room, so it can run again; spread the IDs "
+      "over several names, and use --check to verify that the ACL allows the archives",
+      occurrence_name(id));
+}
+
+}  // namespace redlock::report
