@@ -49,7 +49,7 @@ inline const std::string kHeldBy = "held by ";
 inline const std::string kPausedBy = "paused by ";
 inline const std::string kRemovedWithBreak = "removed with --break";
 
-// report/incidents.cpp
+// report/incident_text.cpp
 inline const std::string kDidNotStartWithin = "did not start within ";
 inline const std::string kRepeatedStartSkipped = "repeated start skipped";
 inline const std::string kTakenByOtherWork = "the lock is taken by other work";
