@@ -26,17 +26,13 @@ long read_clock(clockid_t clock) {
   return now.tv_sec * 1'000'000'000 + now.tv_nsec;
 }
 
-enum class Byte : int { gate, machine };
-
-/// Locks one byte of a file next to the executable. Children do not inherit POSIX record locks.
-void lock(Byte byte, short type) {
+/// Locks a file next to the executable. Children do not inherit POSIX record locks.
+void lock(short type) {
   static const int file = ::open((executable_directory() + "/machine.lock").c_str(),
                                  O_RDWR | O_CREAT | O_CLOEXEC, 0666);
   struct flock lock{};
   lock.l_type = type;
   lock.l_whence = SEEK_SET;
-  lock.l_start = static_cast<off_t>(byte);
-  lock.l_len = 1;
   while (::fcntl(file, F_SETLKW, &lock) != 0 && errno == EINTR) continue;
 }
 
@@ -92,17 +88,11 @@ void SchedulingMonitor::sample_loop() {
 }
 
 void lock_machine_shared() {
-  lock(Byte::gate, F_WRLCK);
-  lock(Byte::machine, F_RDLCK);
-  lock(Byte::gate, F_UNLCK);
+  lock(F_RDLCK);
 }
 
-ExclusiveMachineLock::ExclusiveMachineLock() {
-  lock(Byte::machine, F_UNLCK);
-  // Holding the gate blocks new readers, which could otherwise starve this writer.
-  lock(Byte::gate, F_WRLCK);
-  lock(Byte::machine, F_WRLCK);
-  lock(Byte::gate, F_UNLCK);
+void lock_machine_exclusively() {
+  lock(F_WRLCK);
 }
 
 }  // namespace redlock::test

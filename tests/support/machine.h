@@ -44,13 +44,8 @@ std::string executable_directory();
 /// Acquires this build's machine lock in shared mode. Blocks while it is held exclusively.
 void lock_machine_shared();
 
-/// Holds the machine lock exclusively. The constructor waits for this build's other running tests.
-class ExclusiveMachineLock {
- public:
-  ExclusiveMachineLock();
-  ExclusiveMachineLock(const ExclusiveMachineLock&) = delete;
-  ExclusiveMachineLock& operator=(const ExclusiveMachineLock&) = delete;
-  ~ExclusiveMachineLock() { lock_machine_shared(); }
-};
+/// Acquires it exclusively instead, when no other test of this build is running. Other tests keep
+/// starting until then, so that a retry does not leave the machine idle.
+void lock_machine_exclusively();
 
 }  // namespace redlock::test

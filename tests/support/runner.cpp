@@ -16,12 +16,13 @@
 #include <cstdlib>
 #include <fstream>
 #include <iostream>
-#include <optional>
 #include <random>
+#include <sstream>
 #include <string>
+#include <utility>
 #include <vector>
 
-#include "support/listener.h"
+#include "support/failure_recorder.h"
 #include "support/machine.h"
 #include "support/retry.h"
 #include "support/seed.h"
@@ -45,6 +46,7 @@ struct Failure {
   std::string test_case;
   std::string file;
   std::chrono::milliseconds waited;
+  std::string first_failure;
 };
 
 std::uint64_t seed = 0;
@@ -52,9 +54,10 @@ bool has_final_failure = false;
 /// Failures that CPU starvation may have caused.
 std::vector<Failure> starved_failures;
 
-struct FailureClassifier : Listener {
+struct FailureClassifier : FailureRecorder {
   explicit FailureClassifier(const doctest::ContextOptions&) {}
   void test_case_start(const doctest::TestCaseData& test) override {
+    FailureRecorder::test_case_start(test);
     test_ = &test;
     retry_conditions.depends_on_timing = false;
     retry_conditions.forbidden = false;
@@ -74,7 +77,7 @@ struct FailureClassifier : Listener {
       has_final_failure = true;
       return;
     }
-    starved_failures.push_back({test_->m_name, test_->m_file.c_str(), waited});
+    starved_failures.push_back({test_->m_name, test_->m_file.c_str(), waited, first_failure()});
   }
 
  private:
@@ -97,14 +100,22 @@ std::string filter(const std::vector<Failure>& failures) {
   return option;
 }
 
+/// Appends to the file that scripts/summarize-tests shows.
+void log_retry(const Failure& failure) {
+  std::ostringstream entry;
+  entry << failure.file << ": \"" << failure.test_case << "\" waited " << failure.waited.count()
+        << " ms for a CPU, with " << kSeedVariable << '=' << seed << ":\n";
+  std::istringstream lines(failure.first_failure);
+  for (std::string line; std::getline(lines, line);) entry << "    " << line << '\n';
+
+  // One write per entry, because tests run in parallel.
+  std::ofstream(executable_directory() + "/retried", std::ios::app) << entry.str();
+}
+
 /// Re-executes this program to retry the starved test cases. Returns only if exec fails.
 void retry(char** argv, int times) {
-  // scripts/test shows this file.
-  std::ofstream repeated(executable_directory() + "/repeated", std::ios::app);
-  for (const Failure& failure : starved_failures) {
-    repeated << failure.file << ": \"" << failure.test_case << "\" had to wait "
-             << failure.waited.count() << " ms for a CPU" << std::endl;
-  }
+  for (const Failure& failure : starved_failures) log_retry(failure);
+
   std::string only = filter(starved_failures);
   std::vector<char*> args;
   for (; *argv != nullptr; ++argv) args.push_back(*argv);
@@ -122,9 +133,12 @@ int run(int argc, char** argv) {
     ::setenv(kSeedVariable, std::to_string(std::uint64_t{std::random_device()()} + 1).c_str(), 1);
   }
   seed = std::stoull(std::getenv(kSeedVariable));
-  lock_machine_shared();
-  std::optional<ExclusiveMachineLock> exclusive;
-  if (retries > 0) exclusive.emplace();
+
+  if (retries > 0) {
+    lock_machine_exclusively();
+  } else {
+    lock_machine_shared();
+  }
   const int status = doctest::Context(argc, argv).run();
   if (has_final_failure) return EXIT_FAILURE;
   if (status == 0 && all_skipped()) return kSkippedStatus;
@@ -141,7 +155,8 @@ int run(int argc, char** argv) {
 }  // namespace
 
 std::uint64_t test_seed() {
-  std::cout << kSeedVariable << '=' << seed << std::endl;
+  static bool is_printed = false;
+  if (!std::exchange(is_printed, true)) std::cout << kSeedVariable << '=' << seed << std::endl;
   return seed;
 }
 

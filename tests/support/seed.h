@@ -6,7 +6,7 @@
 namespace redlock::test {
 
 /// The value of RR_TEST_SEED or, if that is unset, a random number from 1 to 2^32. It is the same
-/// throughout the process and in its retries. Each call prints it, so call this once per test case.
+/// throughout the process and in its retries. The first call prints it.
 std::uint64_t test_seed();
 
 }  // namespace redlock::test

@@ -37,14 +37,14 @@ REGISTER_LISTENER("running_test_tracker", 1, RunningTestTracker);
 }  // namespace
 
 void report_skip(const Requirement& requirement) {
-  const bool may_skip = std::getenv("RR_NO_SKIP") == nullptr;
+  const bool may_skip = requirement.may_always_skip || std::getenv("RR_NO_SKIP") == nullptr;
   CHECK_MESSAGE(may_skip, "RR_NO_SKIP is set, but this test requires " << requirement.description);
   if (!may_skip) return;
   ++skipped;
   std::string name;
   for (const std::string& part : running_test) name += (name.empty() ? "" : ": ") + part;
   std::cout << "Skipped, requires " << requirement.description << ": " << name << std::endl;
-  // scripts/test shows this file. One write per line, because tests run in parallel.
+  // scripts/summarize-tests shows this file. One write per line, because tests run in parallel.
   std::ofstream(executable_directory() + "/skipped", std::ios::app)
       << requirement.description + '\t' + name + '\n';
 }

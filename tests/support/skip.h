@@ -10,6 +10,8 @@ struct Requirement {
   bool met = false;
   /// Completes the phrase "requires ...".
   std::string description;
+  /// RR_NO_SKIP does not apply.
+  bool may_always_skip = false;
 };
 
 /// Reports the running test case as skipped, on stdout and in the file `skipped` next to the

@@ -56,7 +56,7 @@ TEST_CASE("without apt, scripts/test builds and runs the tests, and lists the re
   const ProcessResult result = SystemWithoutApt().script("test").run();
   CHECK_EXIT(result, exit_with(0));
   CHECK(contains(result.out, "cmake --build --preset release --target unit\n"));
-  CHECK(contains(result.out, "ctest --preset release -j"));
+  CHECK(contains(result.out, "ctest --preset release\n"));
   CHECK(contains(result.err, kContainerBuild));
   CHECK(result.err.find(kContainerBuild) == result.err.rfind(kContainerBuild));
 }

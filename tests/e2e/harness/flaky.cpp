@@ -7,6 +7,7 @@
 
 #include <cstdlib>
 #include <fstream>
+#include <stdexcept>
 #include <string>
 
 #include "e2e/once_job.h"
@@ -74,6 +75,33 @@ TEST_CASE("fails whenever it is starved of CPU") {
   log_run("always");
   stall();
   CHECK(false);
+}
+
+/// Stalls, and returns how often the case `name` has run.
+int count_starved_runs(const std::string& name) {
+  depends_on_timing();
+  stall();
+  return log_run(name);
+}
+
+TEST_CASE("recovers from two failed checks") {
+  SUBCASE("a subcase") {
+    const int runs = count_starved_runs("checks");
+    MESSAGE("not a failure");
+    INFO("two\nlines");
+    CHECK(runs == 2);
+    CHECK(runs > 1);
+  }
+}
+
+TEST_CASE("recovers from FAIL") {
+  if (count_starved_runs("fail") == 1) FAIL("gave up");
+  CHECK(true);
+}
+
+TEST_CASE("recovers from an exception") {
+  if (count_starved_runs("exception") == 1) throw std::runtime_error("out of luck");
+  CHECK(true);
 }
 
 TEST_CASE("is randomized") {

@@ -3,6 +3,8 @@
 #include <signal.h>
 #include <unistd.h>
 
+#include <filesystem>
+
 #include "support/job_log.h"
 #include "support/lock_run.h"
 #include "support/process.h"
@@ -188,7 +190,7 @@ TEST_CASE("a skipped test is named with the reason, and fails if RR_NO_SKIP is s
 TEST_CASE("the summary counts each skipped test once, by reason, and names the full list") {
   const TempDir directory;
   const std::string list = directory.file("skipped");
-  Launch summary({RR_SOURCE_DIR "/scripts/summarize-skips", list});
+  Launch summary({RR_SOURCE_DIR "/scripts/summarize-tests", directory.path()});
   const ProcessResult without_skips = summary.run();
   CHECK_EXIT(without_skips, exit_with(0));
   CHECK(without_skips.out.empty());
@@ -196,8 +198,31 @@ TEST_CASE("the summary counts each skipped test once, by reason, and names the f
   directory.write("skipped", "root\tb\nIPv6\tc\nroot\ta\nroot\tb\n");
   const ProcessResult result = summary.run();
   CHECK_EXIT(result, exit_with(0));
-  CHECK(contains(result.out, list + "):\n      2 root\n      1 IPv6\nTo run them too"));
+  CHECK(contains(result.out, list + "):\n      2 root\n      1 IPv6\n"));
   CHECK(read_file(list) == "IPv6\tc\nroot\ta\nroot\tb\n");
+}
+
+TEST_CASE("the summary shows the first failure of each retried test, with its values and context") {
+  const TempDir dir;
+  // A test logs its retries next to its executable.
+  std::filesystem::copy_file(RR_FLAKY, dir.file("flaky"));
+  CHECK_EXIT(Launch({dir.file("flaky"), "--test-case=recovers*"})
+                 .env("RR_FLAKY_LOG", dir.file("log"))
+                 .env("RR_TEST_SEED", "7")
+                 .run(),
+             exit_with(0));
+
+  const std::string summary =
+      Launch({RR_SOURCE_DIR "/scripts/summarize-tests", dir.path()}).run().out;
+  CAPTURE(summary);
+  CHECK(contains(summary, "flaky.cpp: \"recovers from two failed checks\" waited "));
+  CHECK(contains(summary, "RR_TEST_SEED=7:\n    tests/e2e/harness/flaky.cpp:"));
+  CHECK(contains(summary,
+                 ": CHECK( runs == 2 )\n    values: 1 == 2\n    subcase: a subcase\n"
+                 "    logged: two\n    lines\n"));
+  CHECK_FALSE(contains(summary, "runs > 1"));
+  CHECK(contains(summary, ": gave up\n"));
+  CHECK(contains(summary, "    exception: out of luck\n"));
 }
 
 TEST_CASE("a test that evaluates no assertion fails") {

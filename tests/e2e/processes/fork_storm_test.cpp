@@ -51,7 +51,7 @@ enum class ForkWorkload {
 /// another user requires privileges; without them, the current user runs the workload.
 void check_workload_killed(KillCause cause, const std::string& result, ForkWorkload workload,
                            User user) {
-  const bool all = full_or_quick(true, false);
+  const bool all = is_full_size();
   const bool root = is_privileged().met;
   std::vector<std::vector<SpawnSpec>> workloads;
   if (all || workload == ForkWorkload::shapes) {
@@ -67,6 +67,7 @@ void check_workload_killed(KillCause cause, const std::string& result, ForkWorkl
 }
 
 TEST_CASE("fork storms are killed before the lease on a hung server expires") {
+  SKIP_UNLESS(full_size());
   check_workload_killed(KillCause::server_hangs, exit_with(122), ForkWorkload::bouncers,
                         User::nobody);
 }
@@ -74,6 +75,7 @@ TEST_CASE("fork storms are killed before the lease of a deleted key would have e
   check_workload_killed(KillCause::key_deleted, exit_with(122), ForkWorkload::shapes, User::nobody);
 }
 TEST_CASE("fork storms are killed before --max-run releases the lock") {
+  SKIP_UNLESS(full_size());
   check_workload_killed(KillCause::max_run, exit_with(124), ForkWorkload::bouncers, User::current);
 }
 TEST_CASE("fork storms are killed before the next run starts if the runner is killed") {
@@ -81,8 +83,29 @@ TEST_CASE("fork storms are killed before the next run starts if the runner is ki
                         User::current);
 }
 TEST_CASE("fork storms are killed before the next run starts if the guard is killed") {
+  SKIP_UNLESS(full_size());
   check_workload_killed(KillCause::guard_killed, exit_with(122), ForkWorkload::shapes,
                         User::nobody);
+}
+
+TEST_CASE("a job of 1000 processes that ignore TERM is killed before its lease expires") {
+  SKIP_UNLESS(full_size());
+  RedisServer server;
+  const TempDir dir;
+  const std::string script =
+      "trap '' TERM; i=0; while [ $i -lt 1000 ]; do sleep 99 & i=$((i+1)); done; "
+      "touch " +
+      dir.file("in") + "; wait";
+  Run run = redlock(server, {"--ttl", "10s", "job", "sh", "-c", script}).start();
+  REQUIRE(wait_until([&] { return exists(dir.file("in")); }));
+  const pid_t guard = run.guard();
+  const milliseconds left(server.pttl(kJobKey));
+  const Stopwatch watch;
+  server.pause();
+  // The guard exits once the job is killed; the runner keeps trying to release the lock.
+  REQUIRE(wait_until([guard] { return !is_running(guard); }));
+  CHECK(watch.elapsed() < left);
+  CHECK_EXIT(run.wait(), exit_with(122));
 }
 
 }  // namespace

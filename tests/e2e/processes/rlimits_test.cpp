@@ -6,8 +6,6 @@
 #include <string>
 
 #include "support/lock_run.h"
-#include "support/machine.h"
-#include "support/process.h"
 
 namespace redlock::test {
 namespace {
@@ -62,26 +60,6 @@ TEST_CASE("an endless or oversized configuration file, or a FIFO without a write
     CHECK_MESSAGE(contains(result.err, file + ": "), result.err);
     CHECK_MESSAGE(contains(result.err, reason), result.err);
   }
-}
-
-TEST_CASE("a job of 1000 processes that ignore TERM is killed before its lease expires") {
-  const ExclusiveMachineLock exclusive;
-  RedisServer server;
-  const TempDir dir;
-  const std::string script =
-      "trap '' TERM; i=0; while [ $i -lt 1000 ]; do sleep 99 & i=$((i+1)); done; "
-      "touch " +
-      dir.file("in") + "; wait";
-  Run run = redlock(server, {"--ttl", "10s", "job", "sh", "-c", script}).start();
-  REQUIRE(wait_until([&] { return exists(dir.file("in")); }));
-  const pid_t guard = run.guard();
-  const milliseconds left(server.pttl(kJobKey));
-  const Stopwatch watch;
-  server.pause();
-  // The guard exits once the job is killed; the runner keeps trying to release the lock.
-  REQUIRE(wait_until([guard] { return !is_running(guard); }));
-  CHECK(watch.elapsed() < left);
-  CHECK_EXIT(run.wait(), exit_with(122));
 }
 
 TEST_CASE("arguments up to the kernel's length limit are passed to COMMAND") {
