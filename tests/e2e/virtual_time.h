@@ -48,8 +48,8 @@ class VirtualTime {
 
   /// Starts one of the servers again, without its data. It must have been stopped or killed.
   static void restart_empty(RedisServer& server) {
-    server.restart_empty();
-    hide_clock(server);
+    // A running job can reconnect before hide_clock() would take effect.
+    server.restart_empty_with({"--user", "default", "on", "nopass", "~*", "&*", "+@all", "-time"});
   }
 
   /// The host name of the following launches.

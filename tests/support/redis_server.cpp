@@ -226,6 +226,20 @@ void RedisServer::pause() {
   }));
 }
 
+std::int64_t RedisServer::pause_and_get_expiry(const std::string& key) {
+  constexpr milliseconds kWritePause{1'000};
+  const Stopwatch watch;
+  REQUIRE(command({"CLIENT", "PAUSE", std::to_string(kWritePause.count()), "WRITE"}).text == "OK");
+  const milliseconds expiry(command({"PEXPIRETIME", key}).integer);
+  pause();
+  REQUIRE(watch.elapsed() < kWritePause);
+  REQUIRE(expiry.count() > 0);
+
+  const std::chrono::nanoseconds left =
+      expiry - std::chrono::system_clock::now().time_since_epoch();
+  return boottime_ns() + left.count();
+}
+
 void RedisServer::resume() {
   ::kill(pid_, SIGCONT);
 }
@@ -248,6 +262,13 @@ void RedisServer::restart_empty() {
     std::filesystem::remove_all(directory_.file(name));
   }
   restart();
+}
+
+void RedisServer::restart_empty_with(const std::vector<std::string>& arguments) {
+  const std::vector<std::string> usual = options_.arguments;
+  options_.arguments.insert(options_.arguments.end(), arguments.begin(), arguments.end());
+  restart_empty();
+  options_.arguments = usual;
 }
 
 void RedisServer::pause_clients(milliseconds duration) {

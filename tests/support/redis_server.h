@@ -83,6 +83,9 @@ class RedisServer {
 
   /// Sends SIGSTOP: the kernel still accepts connections, but the server does not reply.
   void pause();
+  /// Like pause(), and returns the time at which `key` will expire, as in boottime_ns(). A separate
+  /// PTTL would miss a renewal that arrives before the signal.
+  std::int64_t pause_and_get_expiry(const std::string& key);
   void resume();
   void kill9();
   /// Sends SIGTERM and waits for the server to exit.
@@ -91,6 +94,8 @@ class RedisServer {
   void restart();
   /// Like restart(), but discards persisted data.
   void restart_empty();
+  /// Like restart_empty(), with more redis-server arguments for this start.
+  void restart_empty_with(const std::vector<std::string>& arguments);
   /// Suspends all clients for `duration`, including the test's own connection.
   void pause_clients(milliseconds duration);
   /// Closes all connections except the test's own.

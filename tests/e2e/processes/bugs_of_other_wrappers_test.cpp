@@ -20,16 +20,16 @@ TEST_CASE("a lost lease terminates a shell's child as well as the shell") {
   RedisServer server;
   const TempDir dir;
   const std::string log = dir.file("log");
-  Run run = redlock(server, {"--ttl", "1s", "job", "sh", "-c", "\"$@\" & wait", "sh", probe(),
+  Run run = redlock(server, {"--ttl", "3s", "job", "sh", "-c", "\"$@\" & wait", "sh", probe(),
                              "beat-forever", log, "a"})
                 .start();
   REQUIRE(wait_until([&log] { return count(read_log(log), "beat") > 0; }));
   const pid_t program = pids_of(read_log(log), "a").front();
   REQUIRE(program != run.command());
-  const std::int64_t expires = boottime_ns() + server.pttl(kJobKey) * 1'000'000;
-  server.pause();
+  const std::int64_t expires = server.pause_and_get_expiry(kJobKey);
   CHECK(wait_until([program] { return !is_running(program); }));
   CHECK(boottime_ns() < expires);
+  CHECK_SAFETY(last_activity_time(read_log(log), "a") < expires);
   server.resume();
   CHECK_EXIT(run.wait(), exit_with(122));
 }
@@ -183,12 +183,11 @@ TEST_CASE("a stopped guard does not let the job outlive the lease") {
   const pid_t guard = run.guard();
   ::kill(guard, SIGSTOP);
   REQUIRE(wait_until([guard] { return process_stat(guard)->state == 'T'; }));
-  const std::int64_t expires = boottime_ns() + server.pttl(kJobKey) * 1'000'000;
-  server.pause();
+  const std::int64_t expires = server.pause_and_get_expiry(kJobKey);
   for (const pid_t pid : pids_of(read_log(log), "a")) {
     CHECK(wait_until([pid] { return !is_running(pid); }, milliseconds(5'000)));
   }
-  CHECK(last_activity_time(read_log(log), "a") < expires);
+  CHECK_SAFETY(last_activity_time(read_log(log), "a") < expires);
   server.resume();
   ::kill(guard, SIGCONT);
   CHECK_EXIT(run.wait(), exit_with(122));

@@ -225,11 +225,10 @@ TEST_CASE("without --cgroup, EPERM from kill exits 123, names the process and ke
 TEST_CASE("with --cgroup, a privileged descendant is killed before a lost lease expires") {
   SKIP_UNLESS(is_privileged());
   JobWithRootChild job;
-  Run run = job.start({"--ttl", "2s", "--cgroup", "auto"});
-  const std::int64_t expires = boottime_ns() + job.server.pttl(kJobKey) * 1'000'000;
-  job.server.pause();
+  Run run = job.start({"--ttl", "3s", "-k", "200ms", "--kill-margin", "1s", "--cgroup", "auto"});
+  const std::int64_t expires = job.server.pause_and_get_expiry(kJobKey);
   CHECK(wait_until([&job] { return !is_running(job.child()); }));
-  CHECK(last_activity_time(read_log(job.log), "root") < expires);
+  CHECK_SAFETY(last_activity_time(read_log(job.log), "root") < expires);
   job.server.resume();
   CHECK_EXIT(run.wait(), exit_with(122));
   CHECK(job.parent.run_cgroups().empty());

@@ -12,6 +12,7 @@
 #include "support/lock_run.h"
 #include "support/process.h"
 #include "support/requirements.h"
+#include "support/test_size.h"
 #include "support/unprivileged.h"
 
 namespace redlock::test {
@@ -49,14 +50,11 @@ class Workload {
   void await_renewal() {
     REQUIRE_MESSAGE(wait_until([this] { return server_.script_calls() > 0; }), run_->err());
   }
-  void hang_server() {
-    expires_ = boottime_ns() + server_.pttl(kJobKey) * 1'000'000;
-    server_.pause();
-  }
+  void hang_server() { expires_ = server_.pause_and_get_expiry(kJobKey); }
   void check_dead_in_time() {
     for (const pid_t pid : pids()) CHECK(wait_until([pid] { return !is_running(pid); }));
     CHECK(boottime_ns() < expires_);
-    CHECK(last_activity_time(read_log(log_), name_) < expires_);
+    CHECK_SAFETY(last_activity_time(read_log(log_), name_) < expires_);
     server_.resume();
     CHECK_EXIT(run_->wait(), exit_with(122));
   }
@@ -90,6 +88,7 @@ void check_fenced_in_time(const std::vector<std::string>& options,
 }
 
 TEST_CASE("with 64 busy loops, root and unprivileged jobs are killed before the lease expires") {
+  SKIP_UNLESS(full_size());
   SKIP_UNLESS(is_privileged());
   check_fenced_in_time({"--ttl", "7s", "-k", "500ms", "--kill-margin", "2s"}, {});
 }

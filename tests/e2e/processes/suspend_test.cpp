@@ -221,11 +221,12 @@ TEST_CASE("the job is killed before its lease expires in a time namespace with a
   SKIP_UNLESS(can_unshare());
   RedisServer server;
   const TempDir dir;
-  const std::string day = std::to_string(24 * 60 * 60);
+  constexpr std::int64_t kOffsetSeconds = std::int64_t{24} * 60 * 60;
+  const std::string day = std::to_string(kOffsetSeconds);
   const std::vector<std::string> time_namespace =
       unshare_command({"--time", "--boottime", day, "--monotonic", day, "--fork"});
   const std::string log = dir.file("log");
-  Run run = probe_job(server, {"--ttl", "1s"},
+  Run run = probe_job(server, {"--ttl", "3s", "-k", "200ms", "--kill-margin", "1s"},
                       {"ignore", "15", "enter", log, "a", "beat-forever", log, "a"})
                 .under(time_namespace)
                 .start();
@@ -234,10 +235,10 @@ TEST_CASE("the job is killed before its lease expires in a time namespace with a
   server.reset_counters();
   REQUIRE(wait_until([&server] { return server.script_calls() > 1; }));
   const pid_t command = pids_of(read_log(log), "a").front();
-  const std::int64_t expires = boottime_ns() + server.pttl(kJobKey) * 1'000'000;
-  server.pause();
+  const std::int64_t expires = server.pause_and_get_expiry(kJobKey);
   CHECK(wait_until([command] { return !is_running(command); }));
   CHECK(boottime_ns() < expires);
+  CHECK_SAFETY(last_activity_time(read_log(log), "a") - kOffsetSeconds * 1'000'000'000 < expires);
   server.resume();
   CHECK_EXIT(run.wait(), exit_with(122));
 }

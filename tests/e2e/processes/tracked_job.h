@@ -27,7 +27,7 @@ inline const std::vector<std::string> kTrackedJobOptions{"--ttl",         "6s", 
                                                          "--kill-margin", "1s"};
 /// The long TTL keeps a fork storm from causing a lost lease before --max-run expires.
 inline const std::vector<std::string> kTrackedMaxRunOptions{"--ttl", "20s",       "-k",
-                                                            "300ms", "--max-run", "6s"};
+                                                            "300ms", "--max-run", "4s"};
 
 /// Gives the test real-time priority for its scope, if permitted, so that a fork storm cannot delay
 /// polling and distort the measured time of termination.
@@ -88,12 +88,12 @@ class TrackedJob {
   }
 
   void trigger(KillCause cause) {
-    // Keep a renewal from occurring between the PTTL request and the fault.
+    // Keep the PTTL request and the fault close together.
     const ScopedRealtimePriority priority;
     expires_ = boottime_ns() + server_.pttl(kJobKey) * 1'000'000;
     switch (cause) {
       case KillCause::server_hangs:
-        server_.pause();
+        expires_ = server_.pause_and_get_expiry(kJobKey);
         break;
       case KillCause::key_deleted:
         server_.del(kJobKey);
@@ -127,7 +127,7 @@ class TrackedJob {
     if (contender_) CHECK_EXIT(contender_->wait(), exit_with(0));
     // A process that the scan missed would have kept logging heartbeats.
     const JobLog log = read_log(log_);
-    CHECK(last_activity_time(log, "prey") < expires_);
+    CHECK_SAFETY(last_activity_time(log, "prey") < expires_);
     if (contender_) CHECK(overlap(log) == "");
     CHECK(processes_with_env("RR_MARK=" + mark()).empty());
   }
