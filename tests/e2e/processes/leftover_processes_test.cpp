@@ -135,7 +135,8 @@ TEST_CASE("after TERM, --leftover kill and -k each stop a child in another sessi
     CAPTURE(option);
     const TempDir dir;
     const std::string pid = dir.file("pid");
-    const std::string work = "setsid sh -c 'echo $$ > " + pid + "; exec sleep 100' & wait";
+    // The child can get the signal first, so the shell must not exit when the child does.
+    const std::string work = "setsid sh -c 'echo $$ > " + pid + "; exec sleep 100' & sleep 100";
     Run run = redlock(server, {option, "job", "sh", "-c", work}).start();
     run.run_until([&] { return exists(pid) && read_file(pid).ends_with('\n'); });
     run.signal(SIGTERM);
