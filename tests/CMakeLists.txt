@@ -18,6 +18,10 @@ if(NOT DEFINED CMAKE_UNITY_BUILD_BATCH_SIZE)
 endif()
 # Compile time matters more than run time for tests. glibc warns about _FORTIFY_SOURCE without optimization.
 add_compile_options("$<$<COMPILE_LANGUAGE:CXX>:-O0;-U_FORTIFY_SOURCE>")
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+  # Otherwise each std::move and std::forward becomes a function of its own.
+  add_compile_options($<$<COMPILE_LANGUAGE:CXX>:-ffold-simple-inlines>)
+endif()
 add_compile_definitions(DOCTEST_CONFIG_SUPER_FAST_ASSERTS)
 # Libraries (-fPIC) and executables (-fPIE) could not share a precompiled header.
 set(CMAKE_POSITION_INDEPENDENT_CODE OFF)
@@ -47,6 +51,22 @@ target_compile_definitions(rr_test_support
   PRIVATE RR_BINARY="$<TARGET_FILE:redlock-run>" RR_PROBE="${CMAKE_CURRENT_BINARY_DIR}/probe"
   RR_EMBEDDED_SCRIPTS="$<TARGET_PROPERTY:rr_lua,BINARY_DIR>/scripts.cpp")
 
+# Each directory is compiled as one source, or together with the others of its group. Most of the time goes to templates
+# that every source instantiates again, so larger groups compile faster. scripts/parallelism has the memory that one may need.
+function(rr_compile_together group)
+  foreach(directory IN LISTS ARGN)
+    set(group_of_${directory} ${group} PARENT_SCOPE)
+  endforeach()
+endfunction()
+rr_compile_together(locking e2e/admin e2e/locking e2e/outages)
+rr_compile_together(manual e2e/cli e2e/harness e2e/manual)
+rr_compile_together(schedules e2e/compatibility e2e/schedules)
+rr_compile_together(jobs unit/base unit/check unit/cli unit/config unit/job unit/report unit/schedule unit/store)
+rr_compile_together(runs unit/client unit/core unit/guard unit/os unit/redis unit/run)
+
+# In seconds. It includes the wait of a retry until all other tests have ended.
+set(timeout 2400)
+
 # rr_add_tests(TIER LIBRARIES...)
 function(rr_add_tests tier)
   file(GLOB_RECURSE tests CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} ${tier}/*_test.cpp)
@@ -56,18 +76,20 @@ function(rr_add_tests tier)
   add_executable(${tier} ${tests})
   target_link_libraries(${tier} PRIVATE ${ARGN} rr_doctest)
   target_precompile_headers(${tier} REUSE_FROM rr_doctest)
-  # Each directory is compiled as one source, so that a change recompiles only its own.
   set_target_properties(${tier} PROPERTIES UNITY_BUILD_MODE GROUP)
   foreach(source IN LISTS tests)
     cmake_path(GET source PARENT_PATH directory)
     cmake_path(GET directory FILENAME group)
+    if(DEFINED group_of_${directory})
+      set(group ${group_of_${directory}})
+    endif()
     set_source_files_properties(${source} PROPERTIES UNITY_GROUP ${group})
     string(REPLACE _test.cpp "" name ${source})
     string(REPLACE / . name ${name})
     add_test(NAME ${name} COMMAND ${tier} --source-file=*/${source})
     # doctest succeeds when a filter matches nothing.
     set_tests_properties(${name} PROPERTIES
-      LABELS ${tier} TIMEOUT 900 SKIP_RETURN_CODE 77 FAIL_REGULAR_EXPRESSION "test cases: +0 ")
+      LABELS ${tier} TIMEOUT ${timeout} SKIP_RETURN_CODE 77 FAIL_REGULAR_EXPRESSION "test cases: +0 ")
   endforeach()
 endfunction()
 
@@ -149,7 +171,7 @@ foreach(server redis-7 redis-8 valkey-8)
   foreach(name lua_lock_scripts lua_wait_queue client_errors lua_vs_simulator quorum tls sentinel cluster lock_release
       occurrences_on_each_deployment pause)
     add_test(NAME ${server}.${name} COMMAND e2e --source-file=*/e2e/*/${name}_test.cpp)
-    set_tests_properties(${server}.${name} PROPERTIES LABELS servers TIMEOUT 900
+    set_tests_properties(${server}.${name} PROPERTIES LABELS servers TIMEOUT ${timeout}
       ENVIRONMENT "RR_REDIS_SERVER=${program}" FAIL_REGULAR_EXPRESSION "test cases: +0 ")
   endforeach()
 endforeach()
@@ -161,28 +183,25 @@ add_custom_target(tests DEPENDS unit sim model e2e)
 
 add_test(NAME layers COMMAND "${PROJECT_SOURCE_DIR}/scripts/check-layers")
 add_test(NAME layers.self_test COMMAND "${PROJECT_SOURCE_DIR}/scripts/check-layers" --self-test)
-# These tests saturate the machine. e2e.processes.rlimits also takes the machine lock, and would otherwise block all
-# other slots until the longest running test has ended.
-set_tests_properties(e2e.processes.fork_storm e2e.processes.rlimits unit.os.process_tree_fork_storm
-  PROPERTIES RUN_SERIAL TRUE)
+# These tests saturate the machine.
+set_tests_properties(e2e.processes.fork_storm unit.os.process_tree_fork_storm PROPERTIES RUN_SERIAL TRUE)
 # The demo has short leases, and chooses its ports without reserving them.
 set_tests_properties(e2e.cli.demo PROPERTIES RUN_SERIAL TRUE)
-# Start the longest tests first so that the others run in parallel with them.
-get_property(tests DIRECTORY PROPERTY TESTS)
-set(longest auto_ttl random_faults cluster failed_requests other_lock_clients liveness slow_servers lua_portability
-  quiet_cron_mail quorum_during_job released.* remind remind_outage sentinel unkillable_processes)
-list(JOIN longest | longest)
-list(FILTER tests INCLUDE REGEX "\\.(${longest})$")
-set_tests_properties(${tests} PROPERTIES COST 100)
-# These tests only compute. One on each core uses the time that the others spend waiting. If more ran at once, they
-# would occupy all of ctest's slots at first, and the cores would be idle later.
-cmake_host_system_information(RESULT cores QUERY NUMBER_OF_LOGICAL_CORES)
-set(core 0)
-foreach(test model.lease model.fault sim.random model.occurrence sim.liveness model.mutant model.fencing
-    unit.job.merge_property unit.job.simulated_year)
-  math(EXPR core "(${core} + 1) % ${cores}")
-  set_tests_properties(${test} PROPERTIES COST 200 RESOURCE_LOCK core${core})
-endforeach()
+
+# rr_start_early(COST NAME...): ctest starts the tests in descending order of cost. A NAME is a regular expression for
+# the last part of a test's name.
+function(rr_start_early cost)
+  get_property(tests DIRECTORY PROPERTY TESTS)
+  list(JOIN ARGN | names)
+  list(FILTER tests INCLUDE REGEX "(^|\\.)(${names})$")
+  set_tests_properties(${tests} PROPERTIES COST ${cost})
+endfunction()
+# The end-to-end tests mostly wait, so the unit tests are left to use the cores while the last of them finish.
+rr_start_early(1 "e2e\\..*" "(redis|valkey)-.*")
+rr_start_early(2 auto_ttl held_or_paused_verdict lease_renewal max_delay overdue quiet_cron_mail quorum_during_job
+  recipes_ci recipes_systemd stdout_and_stderr system_call_faults unkillable_processes wait_for_servers)
+rr_start_early(3 "model\\..*" liveness merge_property random)
+rr_start_early(4 cluster failed_requests lua_portability released.* remind remind_outage sentinel)
 set_tests_properties(layers layers.self_test PROPERTIES LABELS layers)
 
 get_property(targets DIRECTORY PROPERTY BUILDSYSTEM_TARGETS)

@@ -76,8 +76,12 @@ std::string killed_by(int signal) {
   return "signal " + std::to_string(signal);
 }
 
-void forbid_retry_if_not_refused(const ProcessResult& result, const std::string& expected) {
+void check_exit_at(const char* file, int line, const ProcessResult& result,
+                   const std::string& expected) {
   if (expected == exit_with(75) && result.termination == exit_with(0)) forbid_retry();
+
+  INFO("CHECK_EXIT at ", std::string(file), ":", line, "; stderr: ", result.err);
+  CHECK(result.termination == expected);
 }
 
 struct Run::State {
@@ -140,7 +144,7 @@ const ProcessResult& Run::wait(milliseconds limit) {
   return *state_->result;
 }
 
-void Run::run_until(const std::function<bool()>& condition) {
+void Run::run_until(Condition condition) {
   bool reached = false;
   (void)wait_until([&] { return (reached = condition()) || ended(); });
   INFO("stderr: ", err());

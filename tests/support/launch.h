@@ -6,7 +6,6 @@
 #include <sys/resource.h>
 #include <sys/types.h>
 
-#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -33,8 +32,10 @@ struct ProcessResult {
 std::string exit_with(int code);
 std::string killed_by(int signal);
 
-/// Calls forbid_retry() if a run succeeded although the lock should have been refused (status 75).
-void forbid_retry_if_not_refused(const ProcessResult& result, const std::string& expected);
+/// Implements CHECK_EXIT, whose many uses compile much faster as calls of a function. Calls
+/// forbid_retry() if a run succeeded although the lock should have been refused (status 75).
+void check_exit_at(const char* file, int line, const ProcessResult& result,
+                   const std::string& expected);
 
 /// A started program. The caller of Launch::start() owns it.
 class Run {
@@ -47,7 +48,7 @@ class Run {
   /// Waits for the process to exit; fails the test after `limit`.
   const ProcessResult& wait(milliseconds limit = kWaitTimeout);
   /// Waits until `condition` is true. Fails the test and shows stderr on timeout or early exit.
-  void run_until(const std::function<bool()>& condition);
+  void run_until(Condition condition);
   /// True once the process has ended; never blocks.
   bool ended();
   void signal(int number) const;
@@ -129,11 +130,5 @@ std::string drain(int fd);
 }  // namespace redlock::test
 
 /// Checks a process's exit status or signal, and shows its stderr on a mismatch.
-#define CHECK_EXIT(result, expected)                                   \
-  do {                                                                 \
-    const ::redlock::test::ProcessResult rr_got = (result);            \
-    const std::string rr_expected = (expected);                        \
-    ::redlock::test::forbid_retry_if_not_refused(rr_got, rr_expected); \
-    INFO("stderr: ", rr_got.err);                                      \
-    CHECK(rr_got.termination == rr_expected);                          \
-  } while (false)
+#define CHECK_EXIT(result, expected) \
+  ::redlock::test::check_exit_at(__FILE__, __LINE__, (result), (expected))

@@ -180,7 +180,7 @@ class NodeDriver {
     REQUIRE(poll_until([this, id] { return completed(id); }));
     return outcomes_.at(id);
   }
-  [[nodiscard]] bool poll_until(const std::function<bool()>& condition) {
+  [[nodiscard]] bool poll_until(Condition condition) {
     const Stopwatch watch;
     while (!condition()) {
       if (watch.elapsed() > kWaitTimeout) return false;

@@ -93,7 +93,7 @@ void ShellSession::wait_until_exited(const std::vector<pid_t>& pids) {
   wait_for([&pids] { return std::none_of(pids.begin(), pids.end(), is_running); });
 }
 
-void ShellSession::wait_for(const std::function<bool()>& condition) {
+void ShellSession::wait_for(Condition condition) {
   const bool satisfied = wait_until(condition);
   read_output();
   REQUIRE_MESSAGE(satisfied, "timed out; last match ended at offset " << match_end_ << " of:\n"

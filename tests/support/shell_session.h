@@ -47,7 +47,7 @@ class ShellSession {
   /// Waits until all of `pids` have ended.
   void wait_until_exited(const std::vector<pid_t>& pids);
   /// Waits until `condition` is true; on timeout, fails the test and prints the output.
-  void wait_for(const std::function<bool()>& condition);
+  void wait_for(Condition condition);
   /// Appends text to the transcript, so that check_same_transcript() also compares invisible state.
   void append_to_transcript(const std::string& text);
   /// Whether `text` occurs anywhere in the output so far; never blocks.

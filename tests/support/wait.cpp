@@ -16,7 +16,7 @@ milliseconds poll_interval(milliseconds waited) {
 
 }  // namespace
 
-bool wait_until(const std::function<bool()>& condition, milliseconds timeout) {
+bool wait_until(Condition condition, milliseconds timeout) {
   const Stopwatch watch;
   do {
     if (condition()) return true;
@@ -25,7 +25,7 @@ bool wait_until(const std::function<bool()>& condition, milliseconds timeout) {
   return condition();
 }
 
-bool holds_for(milliseconds duration, const std::function<bool()>& condition) {
+bool holds_for(milliseconds duration, Condition condition) {
   const Stopwatch watch;
   do {
     if (!condition()) return false;

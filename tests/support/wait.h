@@ -4,7 +4,6 @@
 
 #include <chrono>
 #include <cstdint>
-#include <functional>
 
 namespace redlock::test {
 
@@ -13,12 +12,28 @@ using std::chrono::milliseconds;
 /// Long enough for a heavily loaded machine.
 constexpr milliseconds kWaitTimeout{20'000};
 
+/// A reference to a callable that returns bool, for use as a parameter. It replaces std::function,
+/// which generates a dozen functions for each of the tests' many lambdas.
+class Condition {
+ public:
+  template <class Callable>
+  Condition(const Callable& callable)  // NOLINT(google-explicit-constructor)
+      : callable_(&callable), call_([](const void* erased) -> bool {
+          return (*static_cast<const Callable*>(erased))();
+        }) {}
+
+  bool operator()() const { return call_(callable_); }
+
+ private:
+  const void* callable_;
+  bool (*call_)(const void*);
+};
+
 /// Polls every few milliseconds. Returns false if `condition` is not true within `timeout`.
-[[nodiscard]] bool wait_until(const std::function<bool()>& condition,
-                              milliseconds timeout = kWaitTimeout);
+[[nodiscard]] bool wait_until(Condition condition, milliseconds timeout = kWaitTimeout);
 
 /// True if `condition` holds at every poll during `duration`.
-[[nodiscard]] bool holds_for(milliseconds duration, const std::function<bool()>& condition);
+[[nodiscard]] bool holds_for(milliseconds duration, Condition condition);
 
 /// Sleeps. Use only where the passage of time is part of the scenario.
 void sleep_for(milliseconds duration);
