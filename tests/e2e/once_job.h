@@ -20,7 +20,7 @@ class OnceJob {
   using Args = std::vector<std::string>;
 
   /// A script that blocks until finish() is called.
-  static constexpr const char* kBlock = R"(until [ -e "$0/go" ]; do sleep 0.01; done)";
+  static constexpr const char* kBlock = R"(until [ -e "$0/go" ]; do sleep 0.05; done)";
 
   /// `servers` are the options that select the servers.
   explicit OnceJob(Args servers) : servers_(std::move(servers)) {}

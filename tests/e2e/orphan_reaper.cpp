@@ -2,6 +2,7 @@
 // orphans become its children.
 #include <signal.h>
 #include <sys/prctl.h>
+#include <sys/wait.h>
 
 #include "support/listener.h"
 #include "support/process.h"
@@ -15,7 +16,12 @@ struct OrphanReaper : Listener {
     ::prctl(PR_SET_CHILD_SUBREAPER, 1);
     ::signal(SIGPIPE, SIG_IGN);  // a broken pipe must not terminate the test runner
   }
-  void test_case_end(const doctest::CurrentTestCaseStats&) override { kill_orphans(); }
+  void test_case_end(const doctest::CurrentTestCaseStats&) override {
+    // kill_orphans() reads all of /proc, which is slow, and needless if no child is left.
+    pid_t reaped = 0;
+    while ((reaped = ::waitpid(-1, nullptr, WNOHANG | __WALL)) > 0) continue;
+    if (reaped == 0) kill_orphans();
+  }
 };
 
 REGISTER_LISTENER("orphan_reaper", 1, OrphanReaper);

@@ -1,5 +1,6 @@
 #include "support/process.h"
 
+#include <dirent.h>
 #include <signal.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -8,6 +9,7 @@
 #include <array>
 #include <cstdlib>
 #include <filesystem>
+#include <memory>
 #include <sstream>
 #include <system_error>
 
@@ -21,13 +23,19 @@ std::string proc_path(pid_t pid, const std::string& name) {
   return "/proc/" + std::to_string(pid) + "/" + name;
 }
 
+std::vector<pid_t> all_pids() {
+  std::vector<pid_t> pids;
+  const std::unique_ptr<DIR, int (*)(DIR*)> proc(::opendir("/proc"), ::closedir);
+  while (const dirent* entry = ::readdir(proc.get())) {
+    if (const pid_t pid = std::atoi(entry->d_name); pid > 0) pids.push_back(pid);
+  }
+  return pids;
+}
+
 std::vector<ProcessStat> all_processes() {
   std::vector<ProcessStat> all;
-  std::error_code ignored;
-  for (const auto& entry : std::filesystem::directory_iterator("/proc", ignored)) {
-    const std::string name = entry.path().filename().string();
-    if (name.find_first_not_of("0123456789") != std::string::npos) continue;
-    if (auto stat = process_stat(std::atoi(name.c_str()))) all.push_back(*stat);
+  for (const pid_t pid : all_pids()) {
+    if (auto stat = process_stat(pid)) all.push_back(*stat);
   }
   return all;
 }
@@ -100,9 +108,9 @@ std::map<int, std::string> descriptors(pid_t pid) {
 
 std::vector<pid_t> processes_with_env(const std::string& entry) {
   std::vector<pid_t> found;
-  for (const ProcessStat& stat : all_processes()) {
-    const std::string environment = '\0' + proc_file(stat.pid, "environ");
-    if (environment.find('\0' + entry + '\0') != std::string::npos) found.push_back(stat.pid);
+  const std::string wanted = '\0' + entry + '\0';
+  for (const pid_t pid : all_pids()) {
+    if (('\0' + proc_file(pid, "environ")).find(wanted) != std::string::npos) found.push_back(pid);
   }
   return found;
 }

@@ -51,16 +51,16 @@ ScriptHost::ScriptHost(std::uint16_t server_port, Interpreter interpreter)
 Gateway::Command ScriptHost::execute(const Gateway::Command& command) {
   if (command.front() != "EVAL") return command;
   const std::lock_guard lock(mutex_);
-  scripts_.insert(command[1]);
+  const bool is_new_script = scripts_.insert(command[1]).second;
   if (interpreter_ == Interpreter::server) return command;
-  const std::string result = interpret(command);
+  const std::string result = interpret(command, is_new_script);
   if (result.starts_with("return ")) return {"EVAL", result, "0"};
   faults_.push_back(result);
   return Gateway::failing_command("ERR " + result);
 }
 
 /// Does not use Launch, which may fail a test and is therefore restricted to the test's thread.
-std::string ScriptHost::interpret(const Gateway::Command& command) const {
+std::string ScriptHost::interpret(const Gateway::Command& command, bool is_new_script) const {
   std::vector<std::string> parts;
   for (const std::string& part : command) parts.push_back(resp::bulk(part));
   std::string request = directory_.file("request");
@@ -77,7 +77,8 @@ std::string ScriptHost::interpret(const Gateway::Command& command) const {
   ::posix_spawn_file_actions_adddup2(&actions, writer.get(), STDERR_FILENO);
   std::string program = "lua5.4";
   std::string host = RR_SOURCE_DIR "/tests/support/script_host.lua";
-  char* const argv[] = {program.data(), host.data(), request.data(), nullptr};
+  std::string novelty = is_new_script ? "new" : "known";
+  char* const argv[] = {program.data(), host.data(), request.data(), novelty.data(), nullptr};
   char* const no_environment[] = {nullptr};
   pid_t pid = -1;
   const int error = ::posix_spawnp(&pid, argv[0], &actions, nullptr, argv, no_environment);

@@ -36,7 +36,7 @@ class ScriptHost {
   std::vector<std::string> faults() const;
 
  private:
-  std::string interpret(const Gateway::Command& command) const;
+  std::string interpret(const Gateway::Command& command, bool is_new_script) const;
 
   const Interpreter interpreter_;
   const UniqueFd connection_;

@@ -1,5 +1,6 @@
--- lua5.4 script_host.lua REQUEST_FILE: executes the EVAL command in that file, in RESP, with the
--- conversions of Dragonfly. stdin and stdout are a connection to the server that stores the data.
+-- lua5.4 script_host.lua REQUEST_FILE new|known: executes the EVAL command in that file, in RESP,
+-- with the conversions of Dragonfly. The text of a new script is checked first, which is slow.
+-- stdin and stdout are a connection to the server that stores the data.
 -- The result is written to stderr as a Lua 5.1 statement that produces it on that server. After a
 -- fault of the script, stderr has '!' and the message instead.
 local format, unpack = string.format, table.unpack
@@ -151,7 +152,7 @@ local function check_text(script)
 end
 
 local ok, result = pcall(function()
-  check_text(request[2])
+  if arg[2] == 'new' then check_text(request[2]) end
   return assert(load(request[2], '=script', 't', globals))()
 end)
 -- A table is the error reply of a command, which redis.call() has raised.

@@ -1,14 +1,16 @@
 #include "support/temp_dir.h"
 
+#include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
-#include <sstream>
 #include <stdexcept>
 #include <system_error>
+
+#include "base/unique_fd.h"
 
 namespace redlock::test {
 
@@ -41,9 +43,13 @@ void touch(const std::string& path) {
 }
 
 std::string read_file(const std::string& path) {
-  std::ostringstream content;
-  content << std::ifstream(path, std::ios::binary).rdbuf();
-  return content.str();
+  // Streams would be several times slower, and some tests poll every file in /proc.
+  const UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  std::string content;
+  char block[4096];
+  for (ssize_t got = 0; (got = ::read(file.get(), block, sizeof block)) > 0;)
+    content.append(block, static_cast<std::size_t>(got));
+  return content;
 }
 
 }  // namespace redlock::test
