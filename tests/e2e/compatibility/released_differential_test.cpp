@@ -18,8 +18,7 @@ namespace {
 class Fixture {
  public:
   Fixture() {
-    for (const Version version : {k010, k010b, k100, k110, k120, Version::current})
-      hosts_.emplace_back(version);
+    for (const Version version : versions_since(k010)) hosts_.emplace_back(version);
   }
 
   /// Reports what `find_fault` returns for the results of `scenario` in every execution.

@@ -23,14 +23,6 @@ namespace {
 
 using ReleasedArgs = std::vector<std::string>;
 
-/// Each released version with the current one, in both orders.
-constexpr std::pair<Version, Version> kPairs[] = {
-    {Version::format1, Version::current},          {Version::current, Version::format1},
-    {Version::format2, Version::current},          {Version::current, Version::format2},
-    {Version::format3, Version::current},          {Version::current, Version::format3},
-    {Version::format4, Version::current},          {Version::current, Version::format4},
-    {Version::format4_extended, Version::current}, {Version::current, Version::format4_extended}};
-
 /// Runs the probe under the lock "job" with the given version of redlock-run.
 Launch job(Version version, const Quorum& quorum, const ReleasedArgs& options,
            const ReleasedArgs& actions) {
@@ -45,7 +37,7 @@ Launch job(Version version, const Quorum& quorum, const ReleasedArgs& options,
 TEST_CASE("different versions exclude each other and identify the holder") {
   SKIP_UNLESS(has_released());
   for (const std::size_t servers : {1U, 3U}) {
-    for (const auto& pair : kPairs) {
+    for (const auto& pair : pairs_since(Version::format1)) {
       const Version version = pair.first;
       CAPTURE(servers);
       CAPTURE(static_cast<int>(version));
@@ -137,7 +129,7 @@ TEST_CASE("a job of a released version can be forgotten, and reappears when it r
 
 TEST_CASE("waiters of different versions share one wait queue and run in arrival order") {
   SKIP_UNLESS(has_released());
-  for (const auto& pair : kPairs) {
+  for (const auto& pair : pairs_since(Version::format1)) {
     const Version first = pair.first;
     CAPTURE(static_cast<int>(first));
     Quorum quorum(1);
@@ -306,12 +298,7 @@ ProcessResult run_version(Version version, const Quorum& quorum, const ReleasedA
 TEST_CASE("versions since 1.0.0 share successes and attempts in both directions") {
   SKIP_UNLESS(has_released());
   for (const std::size_t servers : {1U, 3U}) {
-    for (const auto& [first, second] : {std::pair(Version::format3, Version::current),
-                                        std::pair(Version::current, Version::format3),
-                                        std::pair(Version::format4, Version::current),
-                                        std::pair(Version::current, Version::format4),
-                                        std::pair(Version::format4_extended, Version::current),
-                                        std::pair(Version::current, Version::format4_extended)}) {
+    for (const auto& [first, second] : pairs_since(Version::format3)) {
       CAPTURE(servers);
       CAPTURE(static_cast<int>(first));
       const Quorum quorum(servers);
@@ -336,8 +323,7 @@ TEST_CASE("versions since 1.0.0 share successes and attempts in both directions"
 TEST_CASE("version 1.0.0 runs a forgotten occurrence again, whichever version has started it") {
   SKIP_UNLESS(has_released());
   for (const std::size_t servers : {1U, 3U}) {
-    for (const Version first :
-         {Version::format3, Version::format4, Version::format4_extended, Version::current}) {
+    for (const Version first : versions_since(Version::format3)) {
       CAPTURE(servers);
       CAPTURE(static_cast<int>(first));
       const Quorum quorum(servers);
@@ -395,8 +381,7 @@ TEST_CASE("released versions read a job with archives, notices and a forwarded s
   CHECK(contains(once.run("dropped").err, phrase::kWasSkipped));
   holder.signal(SIGTERM);
   CHECK_EXIT(holder.wait(), exit_with(0));
-  for (const Version old :
-       {Version::format2, Version::format3, Version::format4, Version::format4_extended}) {
+  for (const Version old : releases_since(Version::format2)) {
     for (const char* const prefix : {"lock:", ""}) {
       const ProcessResult listing = run_version(old, quorum, {"--history", "--prefix", prefix});
       CHECK_EXIT(listing, exit_with(0));
@@ -534,10 +519,9 @@ TEST_CASE("released versions share a job with a timer, and ignore its repeated s
   }
 }
 
-TEST_CASE("1.2.0 shares the occurrences of a calendar expression, and monitors them") {
+TEST_CASE("versions since 1.2.0 share and monitor the occurrences of a calendar expression") {
   SKIP_UNLESS(has_released());
-  for (const auto& [first, second] : {std::pair(Version::format4_extended, Version::current),
-                                      std::pair(Version::current, Version::format4_extended)}) {
+  for (const auto& [first, second] : pairs_since(Version::format4_extended)) {
     CAPTURE(static_cast<int>(first));
     RedisServer server;
     VirtualTime time(server);

@@ -1,20 +1,83 @@
-// The programs that scripts/deps/released builds.
+// The released versions in releases.txt, and the programs that scripts/deps/released builds of
+// them.
 #pragma once
 
+#include <algorithm>
+#include <climits>
+#include <cstddef>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "support/lock_run.h"
 #include "support/skip.h"
 #include "support/temp_dir.h"
+#include "support/text.h"
 
 namespace redlock::test {
 
-/// The two builds of 0.1.0, then 1.0.0, 1.1.0, 1.2.0 and the program under test.
-enum class Version { format1, format2, format3, format4, format4_extended, current };
+/// The position of a release in releases.txt, or `current` for the program under test. A release
+/// has an enumerator only if a test refers to it: these are the first with each stored format.
+enum class Version : int {
+  format1,
+  format2,
+  format3,
+  format4,
+  format4_extended,
+  current = INT_MAX
+};
+
+struct Release {
+  std::string name;
+  std::string commit;
+};
+
+inline std::vector<Release> read_releases() {
+  std::vector<Release> releases;
+  for (const std::string& line :
+       lines_of(read_file(RR_SOURCE_DIR "/tests/e2e/compatibility/releases.txt"))) {
+    if (line.starts_with('#')) continue;
+    const std::size_t space = line.find(' ');
+    releases.push_back({line.substr(0, space), line.substr(space + 1)});
+  }
+  return releases;
+}
+
+inline const std::vector<Release> kReleases = read_releases();
+
+/// `oldest` and all later releases, in ascending order.
+inline std::vector<Version> releases_since(Version oldest) {
+  std::vector<Version> versions;
+  for (auto i = static_cast<std::size_t>(oldest); i < kReleases.size(); ++i)
+    versions.push_back(static_cast<Version>(i));
+  return versions;
+}
+
+/// The same, followed by the current version.
+inline std::vector<Version> versions_since(Version oldest) {
+  std::vector<Version> versions = releases_since(oldest);
+  versions.push_back(Version::current);
+  return versions;
+}
+
+/// Each release since `oldest` with the current version, in both orders.
+inline std::vector<std::pair<Version, Version>> pairs_since(Version oldest) {
+  std::vector<std::pair<Version, Version>> pairs;
+  for (const Version release : releases_since(oldest)) {
+    pairs.emplace_back(release, Version::current);
+    pairs.emplace_back(Version::current, release);
+  }
+  return pairs;
+}
+
+inline std::string name_of(Version version) {
+  if (version == Version::current) return "this version";
+  return kReleases.at(static_cast<std::size_t>(version)).name;
+}
 
 inline std::string released_directory(Version version) {
-  constexpr const char* kCommits[] = {"2669b63/", "e4b2983/", "3d989a3/", "02096af/", "07cca79/"};
-  return std::string(RR_SOURCE_DIR "/build/deps/released/") + kCommits[static_cast<int>(version)];
+  const std::string& commit = kReleases.at(static_cast<std::size_t>(version)).commit;
+  return RR_SOURCE_DIR "/build/deps/released/" + commit.substr(0, 7) + "/";
 }
 
 inline std::string program_of(Version version) {
@@ -27,9 +90,8 @@ inline std::string wording_of(Version version, const std::string& current, const
 }
 
 inline Requirement has_released() {
-  return {exists(program_of(Version::format1)) && exists(program_of(Version::format2)) &&
-              exists(program_of(Version::format3)) && exists(program_of(Version::format4)) &&
-              exists(program_of(Version::format4_extended)),
+  const auto is_built = [](Version release) { return exists(program_of(release)); };
+  return {!kReleases.empty() && std::ranges::all_of(releases_since(Version::format1), is_built),
           "the released versions (scripts/test -R e2e.compatibility builds them in a full clone)"};
 }
 

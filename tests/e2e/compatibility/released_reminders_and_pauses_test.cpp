@@ -38,8 +38,7 @@ Args listed_names(const VirtualTime& time, Version version, const std::string& o
 
 TEST_CASE("released versions list no further job after --remind and a pause, and run the job") {
   SKIP_UNLESS(has_released());
-  for (const Version version : {Version::format1, Version::format2, Version::format3,
-                                Version::format4, Version::format4_extended}) {
+  for (const Version version : releases_since(Version::format1)) {
     CAPTURE(static_cast<int>(version));
     RedisServer server;
     VirtualTime time(server);
@@ -75,7 +74,7 @@ TEST_CASE("released versions list no further job after --remind and a pause, and
 
 TEST_CASE("a failed run of a released version keeps the state of --remind") {
   SKIP_UNLESS(has_released());
-  for (const Version version : {Version::format3, Version::format4, Version::format4_extended}) {
+  for (const Version version : releases_since(Version::format3)) {
     RedisServer server;
     VirtualTime time(server);
     CHECK_EXIT(time.run(daily("job", "false")), exit_with(1));
@@ -90,10 +89,9 @@ TEST_CASE("a failed run of a released version keeps the state of --remind") {
   }
 }
 
-TEST_CASE("1.2.0 and this version together report a problem once per interval of --remind") {
+TEST_CASE("versions since 1.2.0 together report a problem once per interval of --remind") {
   SKIP_UNLESS(has_released());
-  for (const auto& [first, second] : {std::pair(Version::format4_extended, Version::current),
-                                      std::pair(Version::current, Version::format4_extended)}) {
+  for (const auto& [first, second] : pairs_since(Version::format4_extended)) {
     CAPTURE(static_cast<int>(first));
     RedisServer server;
     VirtualTime time(server);
@@ -125,8 +123,7 @@ TEST_CASE("--overdue since 1.1.0 agrees with this version after its --pause and 
       RedisServer server;
       VirtualTime time(server);
       const auto check_both = [&time](int status) {
-        for (const Version version :
-             {Version::format4, Version::format4_extended, Version::current}) {
+        for (const Version version : versions_since(Version::format4)) {
           CAPTURE(static_cast<int>(version));
           const Args check{"--history", "--overdue", "15m"};
           CHECK_EXIT(time.launch(check, program_of(version)).run(), exit_with(status));

@@ -151,7 +151,7 @@ inline std::vector<Intended> intended_since_110() {
   };
 }
 
-/// The differences that this version has introduced.
+/// The differences that 1.3.0 announces.
 inline std::vector<Intended> intended_since_120() {
   const Setting long_timeout{"--connect-timeout", "1h"};
   return {

@@ -21,11 +21,6 @@ constexpr Version k100 = Version::format3;
 constexpr Version k110 = Version::format4;
 constexpr Version k120 = Version::format4_extended;
 
-inline std::string name_of(Version version) {
-  constexpr const char* kNames[] = {"0.1.0", "0.1.0b", "1.0.0", "1.1.0", "1.2.0", "this version"};
-  return kNames[static_cast<int>(version)];
-}
-
 /// How a setting is given: `--ttl 1m`, `--ttl=1m`, with a short name, as a variable or in a file.
 enum class Form { argument, joined, alias, variable, file };
 
