@@ -1,14 +1,12 @@
 // Verifies that the search detects injected server bugs. Each test checks a single property, so
-// that the shortest counterexample for that property is printed.
+// that the shortest counterexample for that property is printed. Those that need half a million
+// states or more run only at full size.
 #include <doctest/doctest.h>
 
 #include "model/worlds.h"
 
 namespace redlock::model {
 namespace {
-
-/// Skips a test in the quick version. Its counterexample needs half a million states or more.
-const doctest::skip kOnlyInFull(test::full_or_quick(false, true));
 
 Rules with(Rules rules, Mutant mutant, Property property) {
   rules.mutant = mutant;
@@ -21,7 +19,8 @@ TEST_CASE("counters that are not raised produce duplicate fencing tokens") {
                with(without_clocks(), Mutant::raise_ignored, fence_unique));
 }
 
-TEST_CASE("counters that are not raised produce non-increasing fencing tokens" * kOnlyInFull) {
+TEST_CASE("counters that are not raised produce non-increasing fencing tokens") {
+  SKIP_UNLESS(test::full_size());
   Rules rules = without_clocks();
   rules.runs = 2;
   rules.time_advance = TimeAdvance::stragglers;
@@ -41,7 +40,8 @@ TEST_CASE("a release that does not compare the token deletes another holder's ke
                with(with_clocks(), Mutant::release_any, foreign_key));
 }
 
-TEST_CASE("a release that does not compare the token violates mutual exclusion" * kOnlyInFull) {
+TEST_CASE("a release that does not compare the token violates mutual exclusion") {
+  SKIP_UNLESS(test::full_size());
   Rules rules = with_clocks();
   rules.runs = 2;
   rules.total_runs = 3;
@@ -61,7 +61,8 @@ TEST_CASE("keys that expire earlier than the drift allows are detected") {
   check_caught("Mutant: keys expire early", with(rules, Mutant::early_expiry, lease_backed));
 }
 
-TEST_CASE("keys that expire earlier than the drift allows violate mutual exclusion" * kOnlyInFull) {
+TEST_CASE("keys that expire earlier than the drift allows violate mutual exclusion") {
+  SKIP_UNLESS(test::full_size());
   Rules rules = with_clocks();
   rules.rounds = 2;
   rules.delays = 2;

@@ -4,6 +4,7 @@
 #include <doctest/doctest.h>
 
 #include "model/worlds.h"
+#include "support/test_size.h"
 
 namespace redlock::model {
 namespace {
@@ -111,7 +112,7 @@ TEST_CASE("a quorum counts the retry of a declined start despite a lost connecti
 
 // scenario_test.cpp has the counterexample for a later reply.
 TEST_CASE("one surviving copy of the record is enough if it arrives within the node timeout") {
-  for (const std::uint32_t max_starts : {1U, 0U}) {
+  for (const std::uint32_t max_starts : test::all_or_sample<std::uint32_t>({1, 0}, 1)) {
     Rules rules = for_occurrence(without_clocks(), kNodes, max_starts, 2);
     rules.sequential = true;
     rules.restarts = 1;

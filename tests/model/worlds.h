@@ -65,11 +65,11 @@ inline Rules for_occurrence(Rules rules, std::size_t nodes, std::uint32_t max_st
 
 /// Searches the whole state space, or by default only its first part.
 inline void check_sound(const std::string& title, const Rules& rules) {
-  constexpr std::uint64_t kQuickStates = 100'000;
+  constexpr std::uint64_t kQuickStates = 40'000;
   const Result result = search(rules, test::full_or_quick(kMaxStates, kQuickStates));
   report(title, rules, result);
   CHECK_FALSE(result.violation);
-  CHECK((result.complete || test::full_or_quick(false, true)));
+  CHECK((result.complete || !test::is_full_size()));
 }
 
 /// Always searches the whole state space.

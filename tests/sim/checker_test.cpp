@@ -5,18 +5,21 @@
 #include <functional>
 
 #include "sim/simulation.h"
+#include "support/test_size.h"
 
 namespace redlock::sim {
 namespace {
 
 constexpr std::uint64_t kCheckerSeeds = 60;
+/// The quick run continues beyond this number only until it has detected the defect.
+const std::uint64_t kMinSeeds = test::full_or_quick<std::uint64_t>(kCheckerSeeds, 8);
 
 /// The number of seeds for which `check` is the first violation after `inject_defect`. Requires
 /// every seed to pass without the defect.
 int count_detections(const Plan& baseline, Check check,
                      const std::function<void(Plan&)>& inject_defect) {
   int found = 0;
-  for (std::uint64_t seed = 1; seed <= kCheckerSeeds; ++seed) {
+  for (std::uint64_t seed = 1; seed <= (found == 0 ? kCheckerSeeds : kMinSeeds); ++seed) {
     Plan plan = baseline;
     plan.seed = seed;
     const Report report = run_simulation(plan);
@@ -124,7 +127,7 @@ TEST_CASE("the outlived check detects a kill that exceeds the margin") {
 
 TEST_CASE("the early start check detects a job started before the lease is granted") {
   CHECK(count_detections(fault_free_plan(3), Check::early_start,
-                         [](Plan& p) { p.broken.starts_before_granted = true; }) == kCheckerSeeds);
+                         [](Plan& p) { p.broken.starts_before_granted = true; }) == kMinSeeds);
 }
 
 TEST_CASE("the leaked key check detects a SET that is executed but reported as failed") {
@@ -149,7 +152,7 @@ TEST_CASE("the liveness check detects keys that never expire") {
 
 TEST_CASE("the pending requests check detects concurrent requests to one server") {
   CHECK(count_detections(fault_free_plan(3), Check::pending_requests,
-                         [](Plan& p) { p.broken.requests_stay_pending = true; }) == kCheckerSeeds);
+                         [](Plan& p) { p.broken.requests_stay_pending = true; }) == kMinSeeds);
 }
 
 TEST_CASE("the request rate check detects host clocks that run six times too fast") {

@@ -75,10 +75,10 @@ Faults outages(Duration max) {
   };
 }
 
-TEST_CASE("three distant sites run the job exactly once in each of 10,000 starts") {
+TEST_CASE("three distant sites run the job exactly once in each of many starts") {
   for (const int round_trip : {80, 200, 400}) {
     Plan plan = sites(3, round_trip);
-    for (plan.seed = 1; plan.seed <= 10'000; ++plan.seed) {
+    for (plan.seed = 1; plan.seed <= test::full_or_quick(10'000U, 500U); ++plan.seed) {
       INFO(round_trip, " ms, seed ", plan.seed);
       const Report report = start_together(plan);
       REQUIRE(violation_of(report) == "");
@@ -89,7 +89,7 @@ TEST_CASE("three distant sites run the job exactly once in each of 10,000 starts
 
 TEST_CASE("distant sites run the job with a short ttl, with a wait, and with five servers") {
   for (Plan plan : {sites(3, 400, 3), sites(5, 400), sites(5, 400, 5)}) {
-    for (plan.seed = 1; plan.seed <= 500; ++plan.seed) {
+    for (plan.seed = 1; plan.seed <= test::full_or_quick(500U, 100U); ++plan.seed) {
       INFO(plan.servers, " sites, seed ", plan.seed);
       const Report report =
           start_together(plan, {}, Duration::seconds(plan.seed % 2 == 0 ? 0 : 10));
@@ -103,7 +103,7 @@ TEST_CASE("distant sites that compete for slots do not collide repeatedly") {
   for (const int round_trip : {200, 400}) {
     Plan plan = sites(3, round_trip);
     plan.slots = 2;
-    for (plan.seed = 1; plan.seed <= 1'000; ++plan.seed) {
+    for (plan.seed = 1; plan.seed <= test::full_or_quick(1'000U, 200U); ++plan.seed) {
       INFO(round_trip, " ms, seed ", plan.seed);
       const Report report = start_together(plan, {}, Duration::seconds(plan.seed % 2 == 0 ? 0 : 5));
       REQUIRE(violation_of(report) == "");
@@ -113,7 +113,7 @@ TEST_CASE("distant sites that compete for slots do not collide repeatedly") {
 }
 
 TEST_CASE("the job runs after any outage that ends within the connect timeout") {
-  for (std::uint64_t seed = 1; seed <= test::full_or_quick(10'000U, 2'000U); ++seed) {
+  for (std::uint64_t seed = 1; seed <= test::full_or_quick(10'000U, 500U); ++seed) {
     CAPTURE(seed);
     const Report report = start_together(random_fleet(seed), outages(Duration::seconds(12)));
     REQUIRE(violation_of(report) == "");
@@ -123,7 +123,7 @@ TEST_CASE("the job runs after any outage that ends within the connect timeout") 
 
 TEST_CASE("a run missed because of a longer outage is always reported") {
   int missed = 0;
-  for (std::uint64_t seed = 1; seed <= test::full_or_quick(10'000U, 2'000U); ++seed) {
+  for (std::uint64_t seed = 1; seed <= test::full_or_quick(10'000U, 500U); ++seed) {
     CAPTURE(seed);
     const Report report = start_together(random_fleet(seed), outages(Duration::seconds(20)),
                                          Duration::seconds(seed % 2 == 0 ? 0 : 10));

@@ -102,27 +102,27 @@ void check_random_plans(Plan (*plan_of)(std::uint64_t), std::uint64_t default_co
 }
 
 TEST_CASE("random simulation runs satisfy all invariants and are deterministic") {
-  check_random_plans(plan_from_seed, test::full_or_quick(4000U, 1000U));
+  check_random_plans(plan_from_seed, test::full_or_quick(4000U, 300U));
 }
 
 TEST_CASE("random simulation runs with occurrences satisfy all invariants and are deterministic") {
-  check_random_plans(occurrence_plan_from_seed, test::full_or_quick(1500U, 300U));
+  check_random_plans(occurrence_plan_from_seed, test::full_or_quick(1500U, 100U));
 }
 
 TEST_CASE("random simulation runs with pauses report every occurrence that fails") {
-  check_random_plans(reporting_plan_from_seed, test::full_or_quick(1500U, 300U));
+  check_random_plans(reporting_plan_from_seed, test::full_or_quick(1500U, 100U));
 }
 
 TEST_CASE("random simulation runs with --max-delay report only occurrences that nobody runs") {
-  check_random_plans(late_plan_from_seed, test::full_or_quick(1500U, 300U));
+  check_random_plans(late_plan_from_seed, test::full_or_quick(1500U, 100U));
 }
 
 TEST_CASE("random simulation runs that wait for their servers satisfy all invariants") {
-  check_random_plans(outage_plan_from_seed, test::full_or_quick(1500U, 300U));
+  check_random_plans(outage_plan_from_seed, test::full_or_quick(1500U, 100U));
 }
 
 TEST_CASE("random simulation runs with a lease of many renewal intervals satisfy all invariants") {
-  check_random_plans(long_lease_plan_from_seed, test::full_or_quick(1000U, 300U));
+  check_random_plans(long_lease_plan_from_seed, test::full_or_quick(1000U, 100U));
 }
 
 TEST_CASE("a run whose replies became stale while it was paused continues to its outage limit") {

@@ -4,11 +4,13 @@
 #include <filesystem>
 
 #include "support/lock_run.h"
+#include "support/test_size.h"
 
 namespace redlock::test {
 namespace {
 
 TEST_CASE("the demo ignores the caller's settings for redlock-run") {
+  SKIP_UNLESS(full_size());
   const TempDir dir;
   const ProcessResult result = Launch({RR_SOURCE_DIR "/scripts/demo", "--binary", "./redlock-run"})
                                    .cwd(std::filesystem::path(binary()).parent_path())

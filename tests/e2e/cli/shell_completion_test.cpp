@@ -13,6 +13,7 @@
 #include "support/lock_run.h"
 #include "support/shell_session.h"
 #include "support/temp_dir.h"
+#include "support/test_size.h"
 
 namespace redlock::test {
 namespace {
@@ -272,7 +273,7 @@ TEST_CASE("completed lock names are escaped for the shell in every quoting conte
   for (const ShellKind kind : {ShellKind::bash_alone, ShellKind::zsh}) {
     CAPTURE(static_cast<int>(kind));
     CompletionShell shell(kind);
-    for (const std::string& name : names) {
+    for (const std::string& name : all_or_sample(names, 3)) {
       shell.home().write("locks", R"([{"name":")" + json_escaped(name) + R"("}])");
       for (const std::string quote : {"", "\"", "'"}) {
         CAPTURE(quote);

@@ -19,7 +19,7 @@ std::uint64_t env_number(const char* name, std::uint64_t fallback) {
 TEST_CASE("random faults cause no overlap, fencing violation, unexplained lease loss or leak") {
   const ChaosPlan plan{
       .length =
-          test::milliseconds(1'000 * env_number("RR_CHAOS_SECONDS", test::full_or_quick(25U, 10U))),
+          test::milliseconds(1'000 * env_number("RR_CHAOS_SECONDS", test::full_or_quick(25U, 6U))),
       .seed = test::test_seed(),
   };
   ChaosRun chaos_run(plan);

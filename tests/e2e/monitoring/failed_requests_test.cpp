@@ -153,7 +153,7 @@ class FaultTest {
     test_output({"--history", "good", "--within", "1h"}, 0);
     // Of the two matching jobs, only one has succeeded.
     test_output({"--history", "[fg]*", "--within", "1h", "-q"}, 1);
-    if (!full_or_quick(true, false)) return;
+    if (!is_full_size()) return;
     test_output({"--status", "pool", "--slots", "2", "--json"}, 0);
     test_output({"--status", "pool", "--json"}, 75);
     test_output({"--status", "good"}, 0);
@@ -229,7 +229,7 @@ class FaultTest {
   }
 
   /// The commands that the masters have executed since their counters were reset, also in scripts.
-  std::set<std::string> executed_commands() {
+  Args executed_commands() {
     std::set<std::string> commands;
     for (std::size_t i = 0; i < deployment_.masters; ++i) {
       const std::string stats = deployment_.servers[i]->command({"INFO", "commandstats"}).text;
@@ -238,25 +238,29 @@ class FaultTest {
         if (take_field(line, "_") == "cmdstat") commands.emplace(take_field(line, ":"));
       }
     }
-    return commands;
+    return {commands.begin(), commands.end()};
   }
 
   /// The faults for the requests of the last invocation. With several servers, the kinds that fail
-  /// a whole batch are sampled, and in the quick version so are the errors.
+  /// a whole batch are sampled. The quick run takes all errors of a single server, because each
+  /// request has its own code for them, and a few of the other faults.
   std::vector<RequestFault> faults() {
     const bool single = deployment_.servers.size() == 1;
-    const int error_stride = single ? 1 : full_or_quick(1, 3);
     // Odd, so that the sample cycles through the four kinds.
-    const int stride = single ? full_or_quick(1, 5) : full_or_quick(9, 29);
-    std::vector<RequestFault> all;
+    const int stride = single ? 1 : 9;
+    std::vector<RequestFault> errors;
+    std::vector<RequestFault> batch_faults;
     for (const std::set<std::size_t>& servers : deployment_.targets) {
       for (const std::size_t i : without_long_series(proxy_.requests(*servers.begin()))) {
-        if (errors_++ % error_stride == 0) all.push_back({Kind::error, servers, i});
+        errors.push_back({Kind::error, servers, i});
         for (const Kind kind : {Kind::close, Kind::timeout, Kind::lost_reply, Kind::loading}) {
-          if (batch_faults_++ % stride == 0) all.push_back({kind, servers, i});
+          if (batch_faults_++ % stride == 0) batch_faults.push_back({kind, servers, i});
         }
       }
     }
+
+    std::vector<RequestFault> all = single ? errors : all_or_sample(errors, 4);
+    for (const RequestFault& fault : all_or_sample(batch_faults, 2)) all.push_back(fault);
     return all;
   }
 
@@ -289,7 +293,7 @@ class FaultTest {
     for (std::size_t i = 0; i < deployment_.masters; ++i) deployment_.servers[i]->reset_counters();
     const ProcessResult baseline = proxy_.run(proxied(args));
     REQUIRE_MESSAGE(baseline.termination == exit_with(scenario.status), baseline.out, baseline.err);
-    const std::set<std::string> commands = executed_commands();
+    const Args commands = all_or_sample(executed_commands(), 2);
     const std::vector<RequestFault> all = faults();
     Json expected = scenario.result(baseline);
     REQUIRE((!commands.empty() && !all.empty() && !expected.empty()));
@@ -308,7 +312,6 @@ class FaultTest {
   FaultProxy proxy_;
   std::vector<Run> holders_;
   int names_ = 0;
-  int errors_ = 0;
   int batch_faults_ = 0;
 };
 
@@ -350,8 +353,8 @@ TEST_CASE("a failed request never yields a wrong result: Cluster") {
   test_all(deployment_of(cluster));
 }
 
-TEST_CASE("a failed request never yields a wrong result: slot migration" *
-          doctest::skip(full_or_quick(false, true))) {
+TEST_CASE("a failed request never yields a wrong result: slot migration") {
+  SKIP_UNLESS(full_size());
   Cluster cluster(2);
   FaultTest test(deployment_of(cluster));
   RedisServer& target = cluster.non_owner(kJobKey);

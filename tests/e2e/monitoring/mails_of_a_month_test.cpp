@@ -318,6 +318,7 @@ class Fleet {
 };
 
 TEST_CASE("in a month, each problem is mailed promptly and at most twice a day, and nothing else") {
+  SKIP_UNLESS(full_size());
   Fleet fleet;
   for (Time now = kMonth.begin; now < kMonth.end; ++now) fleet.step(now);
   MESSAGE(fleet.runs(), " runs and ", fleet.checks(), " checks");

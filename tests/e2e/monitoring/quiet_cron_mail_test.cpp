@@ -14,6 +14,7 @@
 #include "support/quorum.h"
 #include "support/sentinel_group.h"
 #include "support/terminal.h"
+#include "support/test_size.h"
 
 namespace redlock::test::quiet {
 namespace {
@@ -65,14 +66,17 @@ void kill_holder(const OnceJob& job, Args options) {
   options.insert(options.end(), {"--ttl", "2s"});
   Run holder = job.hold(options);
   holder.signal(SIGKILL);
-  REQUIRE(wait_until([&] { return job.manage({"--status"}).termination == exit_with(0); }));
+  REQUIRE(wait_until([&] {
+    sleep_for(milliseconds(100));  // each poll starts a process
+    return job.manage({"--status"}).termination == exit_with(0);
+  }));
 }
 
 TEST_CASE("a fleet sends no mail while it is healthy, and one for a hung or dead holder") {
   on_all_deployments([](const Args& servers) {
     const OnceJob job(servers);
     std::string starts;
-    for (int night = 0; night < 10; ++night) {
+    for (int night = 0; night < full_or_quick(10, 2); ++night) {
       const std::string id = std::to_string(night);
       CHECK(mail_of(job.launch(cron(id), night % 2 == 0 ? "true" : "sleep 0.05")) == Args());
       CHECK(mail_of(job.launch(cron(id))) == Args());

@@ -5,6 +5,7 @@
 #include <chrono>
 #include <cstddef>
 #include <nlohmann/json.hpp>
+#include <numeric>
 #include <string>
 #include <thread>
 #include <vector>
@@ -15,6 +16,7 @@
 #include "support/phrases.h"
 #include "support/quorum.h"
 #include "support/sentinel_group.h"
+#include "support/test_size.h"
 
 namespace redlock::test::remind_outage {
 namespace {
@@ -154,7 +156,9 @@ TEST_CASE("an outage that begins at any request of a check changes nothing in it
     const ProcessResult expected = proxy.run(check());
     REQUIRE(lines_of(mail_of(expected)).size() == 2);
     const Args requests = proxy.requests(0);
-    for (std::size_t i = 0; i < requests.size(); ++i) {
+    std::vector<std::size_t> indexes(requests.size());
+    std::iota(indexes.begin(), indexes.end(), 0);
+    for (const std::size_t i : all_or_sample(indexes, 4)) {
       CAPTURE(requests[i]);
       const ProcessResult result = proxy.run(check(), {Kind::lost_reply, {0}, i});
       CHECK_EXIT(result, exit_with(1));
@@ -190,6 +194,7 @@ TEST_CASE("a check waits for a Sentinel failover") {
     old.kill9();
   }
   SUBCASE("while the old master hangs") {
+    SKIP_UNLESS(full_size());
     old.pause();
   }
   Run check = start_waiting(servers + kCheck + timeout("inf"));

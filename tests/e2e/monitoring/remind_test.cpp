@@ -17,6 +17,7 @@
 #include "support/phrases.h"
 #include "support/quorum.h"
 #include "support/sentinel_group.h"
+#include "support/test_size.h"
 
 namespace redlock::test::remind {
 namespace {
@@ -176,7 +177,7 @@ TEST_CASE("of several checks that start at the same instant, exactly one prints 
     Quorum quorum(servers);
     VirtualTime time = time_of(quorum);
     for (const char* const name : {"a", "b", "c"}) cron(time, name, kMonthly, 1);
-    for (int round = 0; round < 20; ++round) {
+    for (int round = 0; round < full_or_quick(20, 5); ++round) {
       CAPTURE(round);
       time.advance_to(kHour + 13 * kHour * round);
       std::vector<Run> checks;
@@ -319,7 +320,7 @@ TEST_CASE("the skips of a hung every-minute job do not displace the reminder") {
 }
 
 TEST_CASE("a five-minute job that takes six minutes causes two mails a day") {
-  for (const std::size_t servers : {1U, 3U}) {
+  for (const std::size_t servers : all_or_sample<std::size_t>({1, 3}, 1)) {
     CAPTURE(servers);
     Quorum quorum(servers);
     VirtualTime time = time_of(quorum);
@@ -343,7 +344,7 @@ TEST_CASE("a five-minute job that takes six minutes causes two mails a day") {
 }
 
 TEST_CASE("a job that outlasts the tolerance in every run is one problem for the check") {
-  for (const char* const option : {"--overdue", "--within"}) {
+  for (const std::string& option : all_or_sample(Args{"--overdue", "--within"}, 1)) {
     CAPTURE(option);
     const Args line{"-q", "--history", option, "15m", "--remind", "12h"};
     RedisServer server;
@@ -509,8 +510,8 @@ void lose_data(RedisServer& server) {
 
 TEST_CASE("an empty server and a dead one cause neither further reports nor silence") {
   // A check and a run see the empty server before the other one dies, or they do not.
-  for (const std::int64_t death : {3, 5}) {
-    for (const std::size_t empty : {0U, 1U, 2U}) {
+  for (const std::int64_t death : all_or_sample<std::int64_t>({3, 5}, 1)) {
+    for (const std::size_t empty : all_or_sample<std::size_t>({0, 1, 2}, 1)) {
       CAPTURE(death);
       CAPTURE(empty);
       Quorum quorum(3);

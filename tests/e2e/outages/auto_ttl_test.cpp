@@ -9,6 +9,7 @@
 #include "e2e/recipes_zone.h"
 #include "support/proxy.h"
 #include "support/sentinel_group.h"
+#include "support/test_size.h"
 
 namespace redlock::test::auto_ttl {
 namespace {
@@ -53,6 +54,7 @@ class NightlyJob {
 
 // The outages take half a minute, so they share one case.
 TEST_CASE("jobs survive outages that last longer than the default TTL") {
+  SKIP_UNLESS(full_size());
   RedisServer rebooting({.persistent = true});
   RedisServer healthy;
   Proxy network(healthy.port());

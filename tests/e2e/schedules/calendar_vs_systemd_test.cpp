@@ -18,6 +18,7 @@
 #include "support/lock_run.h"
 #include "support/requirements.h"
 #include "support/seed.h"
+#include "support/test_size.h"
 #include "support/text.h"
 #include "support/wall_time.h"
 #include "unit/schedule/civil_time.h"
@@ -28,7 +29,7 @@ namespace {
 constexpr int kIterations = 6;
 
 /// A zone, and the time of one of its transitions in UTC.
-constexpr std::pair<const char*, const char*> kTransitions[] = {
+const std::vector<std::pair<const char*, const char*>> kTransitions{
     {"Europe/Berlin", "2025-03-30T01:00"},       {"Europe/Berlin", "2024-10-27T01:00"},
     {"America/New_York", "2024-03-10T07:00"},    {"America/New_York", "2024-11-03T06:00"},
     {"America/Santiago", "2024-09-08T04:00"},    {"America/Santiago", "2024-04-07T03:00"},
@@ -211,14 +212,14 @@ TEST_CASE("calendar expressions have the same times as in systemd") {
   SKIP_UNLESS(has_program("systemd-analyze", "systemd"));
   Generator generator;
   int identical = 0;
-  for (const auto& [zone, transition] : kTransitions) {
+  for (const auto& [zone, transition] : all_or_sample(kTransitions, 2)) {
     for (const unsigned lead : {120U, 3000U, 7000U, 200'000U, 20'000'000U}) {
       const std::int64_t base = parse_utc(transition) - generator.pick(lead / 2, lead);
       identical += compare_batch(generator, zone, base, /*names_zone=*/lead == 7000);
     }
   }
   MESSAGE(identical, " expressions have identical times");
-  CHECK(identical > 4000);
+  CHECK(identical > full_or_quick(4000, 400));
 }
 
 }  // namespace

@@ -16,6 +16,7 @@
 #include "schedule/cron.h"
 #include "support/launch.h"
 #include "support/requirements.h"
+#include "support/test_size.h"
 
 namespace redlock::test {
 namespace {
@@ -94,7 +95,7 @@ void compare_with_croniter(const CronSample& sample, std::int64_t first, std::in
 TEST_CASE("the cron matcher agrees with croniter") {
   SKIP_UNLESS(has_python_module("croniter"));
   CronGenerator generator;
-  std::vector<CronSample> samples(5000);
+  std::vector<CronSample> samples(full_or_quick(5000U, 1000U));
   std::string input;
   for (CronSample& sample : samples) {
     sample = generator.sample();

@@ -13,6 +13,7 @@
 #include "store/token.h"
 #include "support/phrases.h"
 #include "support/quorum.h"
+#include "support/test_size.h"
 #include "support/wall_time.h"
 
 namespace redlock::test::archive {
@@ -56,7 +57,7 @@ std::vector<std::string> colliding_ids(std::size_t count) {
 }
 
 TEST_CASE("two hosts that loop over 150 tenants run each once") {
-  for (const std::size_t servers : {1U, 3U}) {
+  for (const std::size_t servers : all_or_sample<std::size_t>({1, 3}, 1)) {
     const Quorum quorum(servers);
     const OnceJob job(quorum.arguments());
     std::string expected;

@@ -10,6 +10,7 @@
 #include "e2e/once_job.h"
 #include "store/lease_scripts.h"
 #include "support/script_host.h"
+#include "support/test_size.h"
 #include "support/wall_time.h"
 
 namespace redlock::test::portable_scripts {
@@ -207,7 +208,8 @@ void use_all_scripts(Interpreter interpreter) {
     for (const char* slots : {"1", "3"})
       CHECK(contains(fleet.run({"--check", "--slots", slots}).out, "OK    scripts"));
     CHECK(fleet.first().keys().empty());
-    use_history(fleet);
+    // The history scripts do the same for any number of servers.
+    if (size == 1 || is_full_size()) use_history(fleet);
     use_queue(fleet);
     use_slots(fleet);
     use_occurrences(fleet);
@@ -226,6 +228,7 @@ void use_all_scripts(Interpreter interpreter) {
 }
 
 TEST_CASE("every script works on the server's own interpreter") {
+  SKIP_UNLESS(full_size());
   use_all_scripts(Interpreter::server);
 }
 

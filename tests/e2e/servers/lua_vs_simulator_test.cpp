@@ -23,6 +23,7 @@
 #include "store/occurrences.h"
 #include "store/pause.h"
 #include "support/redis_server.h"
+#include "support/test_size.h"
 #include "support/wall_time.h"
 
 namespace redlock::test::redis_model {
@@ -610,7 +611,7 @@ TEST_CASE("the server models match the Lua scripts on random request sequences")
   const std::uint64_t last = single != nullptr ? first : kSequences;
   RedisServer server;
   std::set<std::pair<RequestKind, ReplyCode>> covered;
-  for (std::uint64_t seed = first; seed <= last; ++seed) {
+  for (std::uint64_t seed = first; seed <= last; seed += full_or_quick(1U, 3U)) {
     Sequence sequence(server, seed);
     INFO(sequence.transcript, "RR_REDIS_MODEL_SEED=", seed);
     for (int i = 0; i < kSteps; ++i) sequence.step();

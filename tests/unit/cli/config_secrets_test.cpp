@@ -10,6 +10,7 @@
 #include "cli/option_table.h"
 #include "support/seed.h"
 #include "support/temp_dir.h"
+#include "support/test_size.h"
 #include "unit/cli/option_driver.h"
 
 namespace redlock::cli {
@@ -92,7 +93,7 @@ TEST_CASE("no error about a mutated configuration file shows a password") {
   const auto pick = [&random](const auto& items) { return items[random() % items.size()]; };
   const Words other_lines = lines_of_all_keys();
   const std::string punctuation = "=:@/?&#;,'\" \t\n%-_";
-  for (int round = 0; round < 20'000; ++round) {
+  for (int round = 0; round < test::full_or_quick(20'000, 2'000); ++round) {
     Words lines = {pick(kLinesWithSecret), pick(other_lines), pick(other_lines)};
     std::ranges::shuffle(lines, random);
     std::string text = lines[0] + "\n" + lines[1] + "\n" + lines[2] + "\n";

@@ -11,6 +11,7 @@
 #include "base/duration.h"
 #include "cli/settings.h"
 #include "support/lease_driver.h"
+#include "support/test_size.h"
 #include "support/wall_time.h"
 #include "unit/cli/option_driver.h"
 
@@ -233,11 +234,12 @@ std::vector<CommandLine> all_command_lines() {
   return lines;
 }
 
-/// Calls `check` for each command line. The faults and the numbers of servers take turns.
+/// Calls `check` for each command line, or for a sample. The faults and the numbers of servers take
+/// turns.
 template <class Check>
 void for_all(const Check& check) {
   std::size_t count = 0;
-  for (const CommandLine& line : all_command_lines()) {
+  for (const CommandLine& line : test::all_or_sample(all_command_lines(), 100)) {
     ++count;
     const Outage outage{.servers = count % 7 < 4 ? 1U : 3U, .fault = static_cast<Fault>(count % 3)};
     INFO(line.text(), "; ", outage.servers, " servers, fault ", static_cast<int>(outage.fault));

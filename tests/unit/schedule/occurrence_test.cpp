@@ -14,6 +14,7 @@
 #include "schedule/cron.h"
 #include "schedule/occurrence.h"
 #include "schedule/time_zone.h"
+#include "support/test_size.h"
 #include "support/wall_time.h"
 #include "unit/schedule/civil_time.h"
 
@@ -205,14 +206,15 @@ void compare_with_oracle(const OracleLog& log, const OracleZone& zone) {
 }
 
 TEST_CASE("occurrences agree with a minute-by-minute oracle for a year") {
-  for (const std::string name : {
-           "Europe/Berlin",
-           "Australia/Lord_Howe",  // shifts by 30 minutes
-           "Antarctica/Troll",     // shifts by two hours
-           "America/Santiago",     // skips midnight and repeats 23:00
-           "America/Havana",       // repeats midnight
-           "America/St_Johns",     // negative half-hour offset
-       }) {
+  const std::vector<std::string> zones{
+      "Europe/Berlin",
+      "Australia/Lord_Howe",  // shifts by 30 minutes
+      "Antarctica/Troll",     // shifts by two hours
+      "America/Santiago",     // skips midnight and repeats 23:00
+      "America/Havana",       // repeats midnight
+      "America/St_Johns",     // negative half-hour offset
+  };
+  for (const std::string& name : test::all_or_sample(zones, 2)) {
     CAPTURE(name);
     const std::int64_t begin = test::parse_utc("2024-01-01T00:00");
     const std::int64_t end = test::parse_utc("2025-01-01T00:00");
