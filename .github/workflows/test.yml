@@ -1,0 +1,21 @@
+# Runs the two commands of the README on each supported Debian release. .ci/run has the complete checks.
+name: test
+
+on: [push, pull_request]
+
+permissions:
+  contents: read
+
+jobs:
+  readme:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 40
+    strategy:
+      fail-fast: false
+      matrix:
+        image: ['debian:12', 'debian:13']
+    container: ${{ matrix.image }}
+    steps:
+      - uses: actions/checkout@v5
+      - run: scripts/demo
+      - run: scripts/test
