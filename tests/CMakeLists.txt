@@ -18,10 +18,6 @@ if(NOT DEFINED CMAKE_UNITY_BUILD_BATCH_SIZE)
 endif()
 # Compile time matters more than run time for tests. glibc warns about _FORTIFY_SOURCE without optimization.
 add_compile_options("$<$<COMPILE_LANGUAGE:CXX>:-O0;-U_FORTIFY_SOURCE>")
-if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
-  # Otherwise each std::move and std::forward becomes a function of its own.
-  add_compile_options($<$<COMPILE_LANGUAGE:CXX>:-ffold-simple-inlines>)
-endif()
 add_compile_definitions(DOCTEST_CONFIG_SUPER_FAST_ASSERTS)
 # Libraries (-fPIC) and executables (-fPIE) could not share a precompiled header.
 set(CMAKE_POSITION_INDEPENDENT_CODE OFF)

@@ -12,6 +12,8 @@
 namespace redlock::test::parallelism {
 namespace {
 
+constexpr const char* kScript = RR_SOURCE_DIR "/scripts/parallelism";
+
 /// The content of each file, by its path below the directories proc and cgroup.
 using Files = std::map<std::string, std::string>;
 
@@ -33,11 +35,10 @@ std::string levels(Files files, const std::string& variable = "UNUSED=") {
     PATH=$PWD/bin:$PATH
     source "$0"
     printenv CMAKE_BUILD_PARALLEL_LEVEL CTEST_PARALLEL_LEVEL | xargs)";
-  const ProcessResult result =
-      Launch({"env", variable, "bash", "-euc", script, RR_SOURCE_DIR "/scripts/parallelism"})
-          .under(unshare_command({"--mount", "--propagation", "private"}))
-          .cwd(dir.path())
-          .run();
+  const ProcessResult result = Launch({"env", variable, "bash", "-euc", script, kScript})
+                                   .under(unshare_command({"--mount", "--propagation", "private"}))
+                                   .cwd(dir.path())
+                                   .run();
   CHECK_EXIT(result, exit_with(0));
   return result.out + result.err;
 }
