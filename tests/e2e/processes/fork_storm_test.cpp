@@ -79,11 +79,11 @@ TEST_CASE("fork storms are killed before --max-run releases the lock") {
   check_workload_killed(KillCause::max_run, exit_with(124), ForkWorkload::bouncers, User::current);
 }
 TEST_CASE("fork storms are killed before the next run starts if the runner is killed") {
+  SKIP_UNLESS(full_size());
   check_workload_killed(KillCause::runner_killed, killed_by(SIGKILL), ForkWorkload::shapes,
                         User::current);
 }
 TEST_CASE("fork storms are killed before the next run starts if the guard is killed") {
-  SKIP_UNLESS(full_size());
   check_workload_killed(KillCause::guard_killed, exit_with(122), ForkWorkload::shapes,
                         User::nobody);
 }
