@@ -144,6 +144,7 @@ int remove_locks(const config::Config& config, client::BatchClient& client, cons
   return code;
 }
 
+/// False for a value that is not a string or was truncated.
 bool is_comparable(const std::string& value) {
   return !value.empty() && value.size() < store::kMaxHolderBytes;
 }
@@ -152,7 +153,7 @@ int break_if_confirmed(const config::Config& config, client::BatchClient& client
                        const job::Job& job, Log& log) {
   bool may_be_running = false;
   for (const job::Lock& lock : job.locks) {
-    // Refuses a value that is not a string or was truncated, because the script must compare it.
+    // The script must compare the value.
     if (lock.holder && !is_comparable(lock.holder->holder)) {
       log.error("the key does not hold a lock: inspect it, and delete it with redis-cli");
       return config::kExitHeld;

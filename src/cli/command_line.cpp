@@ -76,8 +76,9 @@ bool may_occur(const Option& option, const std::vector<std::string_view>& args) 
     const std::string_view name = take_field(names, ",");
     for (const std::string_view arg : args) {
       const bool both_short = name[1] != '-' && arg[1] != '-';
-      if (both_short && arg.find(name[1]) != std::string_view::npos) return true;
-      if (!both_short && arg.starts_with(name)) return true;
+      const bool may_match =
+          both_short ? arg.find(name[1]) != std::string_view::npos : arg.starts_with(name);
+      if (may_match) return true;
     }
   }
   return false;

@@ -26,8 +26,8 @@ std::optional<Endpoint> parse_master_address(const Reply& reply) {
 }
 
 void add_sentinel_failure(Failure& all, const Failure& failure, const Query& query) {
-  // One retryable failure makes the whole result retryable.
   if (all.reason.empty()) all.kind = failure.kind;
+  // One retryable failure makes the whole result retryable.
   if (failure.is_unproven) {
     all.is_unproven = true;
   } else if (failure.is_retryable()) {

@@ -68,9 +68,10 @@ std::string ServerWarnings::unavailable_warning(TimePoint now, bool last) const 
 
   const bool enough = names_.size() - all.size() >= core::quorum_of(names_.size());
   std::string outlook;
-  if (enough) {
+  if (enough && all.size() == 1) {
     outlook = "a quorum still holds the lease; check the unavailable server";
-    if (all.size() > 1) outlook += 's';
+  } else if (enough) {
+    outlook = "a quorum still holds the lease; check the unavailable servers";
   } else {
     const Duration left = std::max(lease_.valid_until() - now, Duration());
     outlook = fmt::format("the lease ends in {} unless they recover", format_duration(left));

@@ -38,10 +38,12 @@ std::string with_details(const std::string& token, const StartDetails& details) 
   if (details.forwarded_signal != 0) add("signal", details.forwarded_signal);
 
   std::string result = without_note(token);
+  if (text.empty()) return result;
+
   // Inserts the note before the final :PID:SINCE.
   const std::size_t before_since = result.rfind(':');
   const std::size_t before_pid = result.rfind(':', before_since - 1);
-  if (!text.empty()) result.insert(before_pid, " [" + text + "]");
+  result.insert(before_pid, " [" + text + "]");
   return result;
 }
 
