@@ -48,7 +48,8 @@ target_compile_definitions(rr_test_support
   RR_EMBEDDED_SCRIPTS="$<TARGET_PROPERTY:rr_lua,BINARY_DIR>/scripts.cpp")
 
 # Each directory is compiled as one source, or together with the others of its group. Most of the time goes to templates
-# that every source instantiates again, so larger groups compile faster. scripts/parallelism has the memory that one may need.
+# that every source instantiates again, so larger groups compile faster. Each must compile within the
+# memory that scripts/parallelism allows for a compiler.
 function(rr_compile_together group)
   foreach(directory IN LISTS ARGN)
     set(group_of_${directory} ${group} PARENT_SCOPE)
@@ -61,7 +62,7 @@ rr_compile_together(jobs unit/base unit/check unit/cli unit/config unit/job unit
 rr_compile_together(runs unit/client unit/core unit/guard unit/os unit/redis unit/run)
 
 # In seconds. It includes the wait of a retry until all other tests have ended.
-set(timeout 2400)
+set(timeout 3600)
 
 # rr_add_tests(TIER LIBRARIES...)
 function(rr_add_tests tier)

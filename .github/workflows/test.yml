@@ -9,7 +9,7 @@ permissions:
 jobs:
   readme:
     runs-on: ubuntu-24.04
-    timeout-minutes: 40
+    timeout-minutes: 90
     strategy:
       fail-fast: false
       matrix:

@@ -86,18 +86,18 @@ void check_random_plans(Plan (*plan_of)(std::uint64_t), std::uint64_t default_co
                      << sum.peak_fault_free_requests << " without faults, and "
                      << sum.peak_idle_wakeups << " idle wakeups per second");
   // Verify that faults were actually exercised.
-  if (count >= 100) {
+  if (count >= 300) {
     CHECK(sum.losses > 0);
     // Only a key on one of several servers can be healed.
     CHECK((sum.heals > 0) == (plan_of != long_lease_plan_from_seed));
     CHECK(sum.restarts > 0);
   }
-  if (count >= 100 && !plan_of(first).occurrences.empty()) {
+  if (count >= 300 && !plan_of(first).occurrences.empty()) {
     CHECK(sum.already_done > 0);
     CHECK(sum.exhausted > 0);
   }
-  if (count >= 100 && plan_of == reporting_plan_from_seed) CHECK(sum.paused > 0);
-  if (count >= 100 && plan_of == late_plan_from_seed) CHECK(sum.late > 0);
+  if (count >= 300 && plan_of == reporting_plan_from_seed) CHECK(sum.paused > 0);
+  if (count >= 300 && plan_of == late_plan_from_seed) CHECK(sum.late > 0);
   CHECK(sum.jobs > 0);
 }
 

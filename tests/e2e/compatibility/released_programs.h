@@ -36,7 +36,7 @@ inline std::vector<Release> read_releases() {
   std::vector<Release> releases;
   for (const std::string& line :
        lines_of(read_file(RR_SOURCE_DIR "/tests/e2e/compatibility/releases.txt"))) {
-    if (line.starts_with('#')) continue;
+    if (line.empty() || line.starts_with('#')) continue;
     const std::size_t space = line.find(' ');
     releases.push_back({line.substr(0, space), line.substr(space + 1)});
   }

@@ -61,8 +61,7 @@ struct Size {
 
 Size size() {
   if (std::getenv("RR_COMPLETE_MONTH") != nullptr) return {12, kHosts, kMonth.end, kCheckInterval};
-  return full_or_quick(Size{6, 3, 2 * kCheckInterval, 2 * kHour},
-                       Size{0, 1, kCheckInterval, 12 * kHour});
+  return {6, 3, 2 * kCheckInterval, 2 * kHour};
 }
 
 /// The first freeze, on a Wednesday. It is repeated every week.

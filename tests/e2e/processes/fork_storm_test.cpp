@@ -49,8 +49,9 @@ enum class ForkWorkload {
 
 /// Tests this workload and user, or all combinations with RR_WHOLE. Tracking the processes of
 /// another user requires privileges; without them, the current user runs the workload.
-void check_workload_killed(KillCause cause, const std::string& result, ForkWorkload workload,
-                           User user) {
+void check_workload_killed(KillCause cause, const std::string& result,
+                           ForkWorkload workload = ForkWorkload::shapes,
+                           User user = User::current) {
   const bool all = is_full_size();
   const bool root = is_privileged().met;
   std::vector<std::vector<SpawnSpec>> workloads;
@@ -68,20 +69,18 @@ void check_workload_killed(KillCause cause, const std::string& result, ForkWorkl
 
 TEST_CASE("fork storms are killed before the lease on a hung server expires") {
   SKIP_UNLESS(full_size());
-  check_workload_killed(KillCause::server_hangs, exit_with(122), ForkWorkload::bouncers,
-                        User::nobody);
+  check_workload_killed(KillCause::server_hangs, exit_with(122));
 }
 TEST_CASE("fork storms are killed before the lease of a deleted key would have expired") {
-  check_workload_killed(KillCause::key_deleted, exit_with(122), ForkWorkload::shapes, User::nobody);
+  check_workload_killed(KillCause::key_deleted, exit_with(122), ForkWorkload::bouncers);
 }
 TEST_CASE("fork storms are killed before --max-run releases the lock") {
   SKIP_UNLESS(full_size());
-  check_workload_killed(KillCause::max_run, exit_with(124), ForkWorkload::bouncers, User::current);
+  check_workload_killed(KillCause::max_run, exit_with(124));
 }
 TEST_CASE("fork storms are killed before the next run starts if the runner is killed") {
   SKIP_UNLESS(full_size());
-  check_workload_killed(KillCause::runner_killed, killed_by(SIGKILL), ForkWorkload::shapes,
-                        User::current);
+  check_workload_killed(KillCause::runner_killed, killed_by(SIGKILL));
 }
 TEST_CASE("fork storms are killed before the next run starts if the guard is killed") {
   check_workload_killed(KillCause::guard_killed, exit_with(122), ForkWorkload::shapes,

@@ -27,7 +27,7 @@ inline const std::vector<std::string> kTrackedJobOptions{"--ttl",         "6s", 
                                                          "--kill-margin", "1s"};
 /// The long TTL keeps a fork storm from causing a lost lease before --max-run expires.
 inline const std::vector<std::string> kTrackedMaxRunOptions{"--ttl", "20s",       "-k",
-                                                            "300ms", "--max-run", "4s"};
+                                                            "300ms", "--max-run", "6s"};
 
 /// Gives the test real-time priority for its scope, if permitted, so that a fork storm cannot delay
 /// polling and distort the measured time of termination.

@@ -234,13 +234,15 @@ std::vector<CommandLine> all_command_lines() {
   return lines;
 }
 
-/// Calls `check` for each command line, or for a sample. The faults and the numbers of servers take
-/// turns.
+/// Calls `check` for each command line, or for every fifth. The faults and the numbers of servers
+/// take turns.
 template <class Check>
 void for_all(const Check& check) {
   std::size_t count = 0;
-  for (const CommandLine& line : test::all_or_sample(all_command_lines(), 100)) {
+  for (const CommandLine& line : all_command_lines()) {
     ++count;
+    if (!test::is_full_size() && count % 5 != test::test_seed() % 5) continue;
+
     const Outage outage{.servers = count % 7 < 4 ? 1U : 3U, .fault = static_cast<Fault>(count % 3)};
     INFO(line.text(), "; ", outage.servers, " servers, fault ", static_cast<int>(outage.fault));
     check(line, outage);
