@@ -10,7 +10,6 @@
 #include "support/cluster.h"
 #include "support/phrases.h"
 #include "support/quorum.h"
-#include "support/test_size.h"
 
 namespace redlock::test::unreadable_key {
 namespace {
@@ -38,7 +37,6 @@ void damage(RedisServer& server, const std::string& key, const std::string& kind
 }
 
 const Args kAllParts{"lock", "counter", "queue", "history", "record", "pause"};
-const Args kRequiredParts{"counter", "history", "record"};
 
 /// Creates a job for each of the `kinds` of damage to each of the `parts`. `servers_of` returns the
 /// servers on which to damage a key.
@@ -128,14 +126,14 @@ TEST_CASE("an oversized counter hides no other job from a user without GETRANGE"
 TEST_CASE("unreadable keys hide no other job on a quorum") {
   Quorum quorum(3);
   VirtualTime time(quorum.arguments(), {&quorum[0], &quorum[1], &quorum[2]});
-  check_listings(time, {"long"}, all_or_sample(kRequiredParts, 1),
+  check_listings(time, {"long"}, {"counter", "history", "record"},
                  [&](const std::string&) { return std::vector{&quorum[0], &quorum[1]}; });
 }
 
 TEST_CASE("unreadable keys hide no other job in a cluster") {
   Cluster cluster(2);
   VirtualTime time({"-r", cluster.url()}, {&cluster.node(0), &cluster.node(1)});
-  check_listings(time, {"long"}, all_or_sample(kRequiredParts, 1),
+  check_listings(time, {"long"}, {"counter", "history", "record"},
                  [&](const std::string& key) { return std::vector{&cluster.owner(key)}; });
 }
 
