@@ -51,11 +51,13 @@ bool HolderEvidence::awaits_start(const LeaseContext& context, const AttemptRepl
   const KeyHolder& holder = latest_->holder;
   const bool is_reservation =
       holder.notifies_next && !holder.is_running && !holder.is_retained && !holder.is_pause;
+  // After an outage, the holder's COMMAND may have ended long ago, with its release still to come.
+  if (had_recent_outage) return is_reservation || holder.is_running;
+
   // With one server, a start is recorded together with the key; with more, only after the vote.
   const bool may_be_starting = holder.is_running && context.servers.size() > 1;
   if (!is_reservation && !may_be_starting) return false;
 
-  if (had_recent_outage) return true;
   // Allow the holder two node timeouts: one to read slow servers, and one to record its start.
   const Duration limit = context.config.timing.node_timeout * 2;
   return context.now < first_held_at_ + limit && !replies.has_held_for(holder.id, limit);

@@ -68,7 +68,7 @@ class RetryPolicy {
   bool waits_for_servers(TimePoint now) const;
   bool has_seen_outage() const { return has_seen_outage_; }
   /// Whether an outage has ended only seconds ago, within the outage limit. Other runs may not have
-  /// retried yet, and have a key or a start from a request whose reply was lost.
+  /// retried yet, and have a key or a start from a lost reply, or from a release that has failed.
   bool had_recent_outage(TimePoint now) const;
 
  private:

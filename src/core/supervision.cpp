@@ -210,6 +210,7 @@ void Supervision::on(const GuardDied&) {
 }
 
 void Supervision::on(const Tick&) {
+  if (abandon_at() <= now_) effects_.emplace_back(Abandon{});
   if (!has_command()) return;
   if (state_ == State::running && pending_.until <= now_) perform_pending();
 
@@ -234,6 +235,13 @@ TimePoint Supervision::guard_overdue_at() const {
                   requested_kill_at_ + config_.timing.kill_margin + kGuardTimeout);
 }
 
+/// The sender of the signal, such as a shutdown, is waiting. It should not have to wait for the
+/// minutes that --ttl auto has added to the lease.
+TimePoint Supervision::abandon_at() const {
+  const bool is_awaited = state_ == State::releasing && signalled_in_release_;
+  return is_awaited ? default_release_end_ : TimePoint::never();
+}
+
 void Supervision::stop_tree(bool signal) {
   const TimePoint kill = now_ + config_.timing.kill_after;
   requested_kill_at_ = std::min(requested_kill_at_, kill);
@@ -251,6 +259,8 @@ void Supervision::release(Verdict verdict, Duration limit) {
   // If the lock is to stay taken, allow more time for a briefly unavailable server.
   const TimePoint kept = keep_until();
   if (kept > now_ && verdict.ending == Ending::command_exited) limit = kKeepTimeout;
+  default_release_end_ = std::max(now_ + limit, valid_until_ - config_.timing.auto_extension);
+
   // Retry storing the result for as long as the lease is valid, to survive a restart or a failover.
   const bool urgent = lost_ || stop_requested_ || verdict.ending == Ending::interrupted ||
                       verdict.ending == Ending::survivors;
@@ -280,7 +290,7 @@ TimePoint Supervision::wakeup() const {
   const bool armed = has_command() && !max_run_reached_;
   const TimePoint max_run = armed ? max_run_at_ : TimePoint::never();
   const TimePoint pending = state_ == State::running ? pending_.until : TimePoint::never();
-  return std::min({max_run, guard_overdue_at(), pending});
+  return std::min({max_run, guard_overdue_at(), pending, abandon_at()});
 }
 
 // --- signals and job control ---------------------------------------------------------------------
@@ -350,7 +360,8 @@ void Supervision::on(const SignalArrived& signal) {
       forward_signal(signal);
       break;
     case State::releasing:
-      // COMMAND has ended: the first signal is ignored, and the second one abandons the release.
+      // COMMAND has ended. The first signal only sets abandon_at(); the second takes effect at
+      // once.
       if (!requests_termination(signal.number) && signal.number != SIGHUP) break;
       if (signalled_in_release_) effects_.emplace_back(Abandon{});
       signalled_in_release_ = true;

@@ -202,6 +202,8 @@ class Supervision {
   bool has_command() const;
   /// When a guard that has not reported the end of the processes is to be killed.
   TimePoint guard_overdue_at() const;
+  /// When the release is abandoned because of a first signal; never() without one.
+  TimePoint abandon_at() const;
   void forward_signal(const SignalArrived& signal);
   void forward_termination(int signal);
   bool in_main_grace_period() const;
@@ -245,6 +247,8 @@ class Supervision {
   /// TERM, INT or QUIT arrived while COMMAND ran: the sender is waiting for this process to exit.
   bool stop_requested_ = false;
   bool signalled_in_release_ = false;  ///< the next termination signal abandons the release
+  /// When the release would end if --ttl auto had not extended the lease.
+  TimePoint default_release_end_ = TimePoint::never();
   bool hung_up_ = false;  ///< the terminal has hung up, and the kernel has sent HUP only to us
   bool command_stopped_ = false;  ///< between CommandStopped and CommandContinued
   /// After ^Z, which does not reach COMMAND's process group, we have sent SIGSTOP to its whole

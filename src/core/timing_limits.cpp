@@ -16,8 +16,10 @@ Timing Timing::for_ttl(Duration ttl) {
 }
 
 Timing Timing::for_auto_ttl(Duration ttl) {
-  Timing timing = for_ttl(kDefaultTtl);
+  const Timing standard = for_ttl(kDefaultTtl);
+  Timing timing = standard;
   timing.ttl = ttl;
+  timing.auto_extension = (ttl - timing.drift()) - (standard.ttl - standard.drift());
   return timing;
 }
 

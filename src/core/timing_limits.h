@@ -32,6 +32,8 @@ struct Timing {
   Duration connect_timeout = kDefaultConnectTimeout;
   /// --node-timeout was given, so a slower reply is a failure. Otherwise the timeout adapts.
   bool strict_node_timeout = false;
+  /// How much longer --ttl auto has made the lease than the default one; zero for any other TTL.
+  Duration auto_extension = {};
 
   /// The defaults for a TTL; they satisfy check() for every TTL of at least kMinTtl.
   static Timing for_ttl(Duration ttl);

@@ -114,6 +114,7 @@ Plan long_lease_plan_from_seed(std::uint64_t seed) {
   Plan plan = outage_plan_from_seed(seed);
   const auto factor = static_cast<std::int64_t>(2 + seed % 9);
   plan.servers = 1;
+  plan.timing.auto_extension = plan.timing.ttl * (factor - 1);
   plan.timing.ttl = plan.timing.ttl * factor;
   plan.fault_period = plan.fault_period * factor;
   plan.min_uptime = plan.min_uptime * factor;
