@@ -36,8 +36,7 @@ WallTime scheduled_time(const Event& event, ScheduledTimes& times) {
 /// The time up to which all scheduled times are done; kEpoch if the job has never succeeded. A
 /// success covers all times until its end, and its own time even if it has started early.
 WallTime done_until(const Job& job, const Events& events) {
-  WallTime time =
-      job.history.success_age ? job.now - whole_seconds(*job.history.success_age) : kEpoch;
+  WallTime time = job.history.success_age ? job.last_success().value() : kEpoch;
   for (const Event& event : events) {
     if (!event.is_success()) continue;
     time = std::max(time, own_time(event));

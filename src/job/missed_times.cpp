@@ -45,7 +45,7 @@ std::optional<MissedTimes> times_between(const schedule::Timetable& times, WallT
 
 /// The time after which scheduled times count as missed if no run follows `run`.
 WallTime gap_start(const Job& job, const Run& run) {
-  const WallTime done = run.is_success() ? job.now - whole_seconds(run.age) : kEpoch;
+  const WallTime done = run.is_success() ? run.ended() : kEpoch;
   return std::max(
       {job.schedule->valid_after, job.pause_log.unknown_until, latest_scheduled_time(run), done});
 }

@@ -46,6 +46,16 @@ class VirtualTime {
     }
   }
 
+  /// Makes the current run of the job `name` end at the time of its release. It measures its
+  /// duration with a clock that does not advance, so it would seem to end right after its start.
+  void end_run_at_release(const std::string& name) const {
+    const char* const script = R"(
+      local text = redis.call('GET', KEYS[1]):gsub(' %d+ %- running', ' 99999999999999 - running')
+      return redis.call('SET', KEYS[1], text, 'KEEPTTL'))";
+    for (RedisServer* server : servers_)
+      server->command({"EVAL", script, "1", "{lock:" + name + "}:history{}:fence"});
+  }
+
   /// Starts one of the servers again, without its data. It must have been stopped or killed.
   static void restart_empty(RedisServer& server) {
     // A running job can reconnect before hide_clock() would take effect.

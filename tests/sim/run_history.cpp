@@ -32,7 +32,10 @@ void RunHistory::record_release(const std::string& run, core::Attempt attempt,
   const auto old = find(run, now);
   const bool found = old != entries_.end();
   if (end) {
-    store({run, attempt, found ? old->slot : default_slot, now, end->took, false}, now);
+    TimePoint at = now;
+    if (found && old->attempt == attempt)
+      at = std::min(old->at + (old->has_end ? Duration() : end->took), now);
+    store({run, attempt, found ? old->slot : default_slot, at, end->took, false, true}, now);
   } else if (found && old->attempt == attempt) {
     entries_.erase(old);
     expires_ = now + kHistoryTtl;

@@ -36,6 +36,7 @@ class RunHistory {
     TimePoint at;  ///< of the acquisition, or of the end once that is recorded
     Duration took;
     bool unfinished = false;
+    bool has_end = false;
   };
 
   std::list<Entry>::iterator find(const std::string& run, TimePoint now);

@@ -244,7 +244,7 @@ class Fleet {
   }
 
   void finish_long_run() {
-    time();
+    time().end_run_at_release("sync");
     long_run_input_.reset();
     CHECK_EXIT(long_run_->wait(), exit_with(0));
     receive(Reporter::runs, long_run_->wait());

@@ -10,6 +10,8 @@
 #include "e2e/virtual_time.h"
 #include "support/cluster.h"
 #include "support/phrases.h"
+#include "support/process.h"
+#include "support/proxy.h"
 #include "support/quorum.h"
 #include "support/sentinel_group.h"
 #include "support/terminal.h"
@@ -107,6 +109,33 @@ TEST_CASE("a long run is not overdue, and a hung one is after one period") {
   const ProcessResult hung = time.run({"-q", "--history", "--overdue", "15m"});
   CHECK_EXIT(hung, exit_with(1));
   CHECK(contains(hung.out, "; running on "));
+}
+
+TEST_CASE("a success counts for the time at which it has ended, even if it is recorded later") {
+  RedisServer server;
+  Proxy network(server.port());
+  VirtualTime time({"-r", network.url()}, {&server});
+  const TempDir dir;
+  time.advance_to(7 * kMinute);
+  Run run = time.launch({"-q", "--ttl", "auto", "--schedule", "*/10 * * * *", "job", probe(),
+                         "touch", dir.file("in"), "await", dir.file("go")})
+                .start();
+  run.run_until([&dir] { return exists(dir.file("in")); });
+
+  network.refuse();
+  const pid_t command = run.command();
+  touch(dir.file("go"));
+  REQUIRE(wait_until([command] { return !is_running(command); }));
+  time.advance_to(11 * kMinute);
+  network.pass();
+  CHECK_EXIT(run.wait(), exit_with(0));
+
+  time.advance_to(26 * kMinute);
+  const ProcessResult result = time.run({"--history", "--overdue", "15m"});
+  CHECK_EXIT(result, exit_with(1));
+  CHECK_MESSAGE(contains(result.out, "; due 2030-01-07 02:40:00"), result.out);
+  CHECK_EXIT(time.run({"--history", "job", "--within", "17m"}), exit_with(1));
+  CHECK_EXIT(time.run({"--history", "job", "--within", "20m"}), exit_with(0));
 }
 
 TEST_CASE("a failed job stays overdue during its next run, until a manual run succeeds") {

@@ -361,6 +361,7 @@ TEST_CASE("a job that outlasts the tolerance in every run is one problem for the
         mailed.push_back(start / kMinute);
       }
       time.advance_to(start + 46 * kMinute);
+      time.end_run_at_release("job");
       input.writer.reset();
       CHECK_EXIT(run.wait(), exit_with(0));
     }

@@ -130,6 +130,14 @@ TEST_CASE("a run whose result was recorded after an outage keeps its start time"
   CHECK(history_of({record({run})}).runs.at(0).started == from_unix(kToday - 20));
 }
 
+TEST_CASE("a success that 1.3.0 has recorded after an outage keeps the time of its end") {
+  store::HistoryEntry run = run_of("aaaaaaaa", 300, 12);
+  run.age = seconds(8);
+  JobCopy copy = record({run});
+  copy.history.success_age = run.age;
+  CHECK(test::merged({copy}).last_success() == from_unix(kToday - 288));
+}
+
 TEST_CASE("an evicted success needs a quorum, and is unknown if a failed server could decide") {
   const auto with_success = [](std::int64_t ago) {
     JobCopy copy = record({});

@@ -101,7 +101,8 @@ local function record_run(result, slot, fence)
     if result == 'discard' and old_attempt ~= attempt then return end
 
     -- Adds '!' (lock lost) after a --break, which a run misses if it ends before its next renewal.
-    local old_outcome, old_origin = text:match('^%S* ?%S* ?%S* ?(%S*) ?([^\n]*)', found + 1)
+    local old_took, old_outcome, old_origin =
+      text:match('^%S* ?%S* ?(%S*) ?(%S*) ?([^\n]*)', found + 1)
     if result:find('^%d') and (old_outcome == 'broken' or old_outcome:find('!$')) then
       result = result:match('[^!]*') .. '!'
       origin = old_origin
@@ -109,14 +110,19 @@ local function record_run(result, slot, fence)
 
     slot = slot or old_slot
     count = count - 1
-    -- Acquiring the key again in the same attempt keeps the start time.
-    if fence and old_attempt == attempt then at = tonumber(old_at) end
+    -- Counts from the first recorded start of this attempt. The key may be acquired again, and an
+    -- outage may delay the release by minutes.
+    if old_attempt == attempt then
+      -- An entry that has a duration already has its end.
+      local took = old_took == '-' and result:match('^%d+') or 0
+      at = math.min(tonumber(old_at) + tonumber(took), clock)
+    end
     if found >= offset then entries = text:sub(offset, found) end
     offset = text:find('\n', found + 1, true) + 1
   end
 
   if result ~= 'discard' then
-    if result:find('success', 1, true) then success = clock end
+    if result:find('success', 1, true) then success = math.max(success, at) end
     entries = ('%s%s%s %.0f %s %s\n'):format(id, attempt, slot or '', at, result, origin) .. entries
     count = count + 1
   elseif not found then
