@@ -1,4 +1,4 @@
-# Prometheus alerts for the files that --metrics-file writes for node_exporter. The first four alerts need only
+# Prometheus alerts for the files that --metrics-file writes for node_exporter. The first five alerts need only
 # the export of --history, which a single host can run: see redlock-run-recipes(7).
 #
 # If the scrape target has its own label `name`, `server` or `glob`, Prometheus adds the prefix `exported_` to
@@ -41,6 +41,23 @@ groups:
         for: 5m
         annotations:
           summary: "{{ $labels.name }} has no known success in the last {{ $value | humanizeDuration }}"
+
+      - record: redlock:current_start_timestamp_seconds
+        expr: label_replace(redlock_history_current_start_timestamp_seconds, "name", "$1", "exported_name", "(.+)")
+      # Fires for each job that your own rules give a redlock_job_max_duration_seconds, while a run exceeds that limit.
+      # As for JobOverdue, the start is compared with the time of its export, and the latest export decides.
+      - alert: JobRunningTooLong
+        expr: >-
+          max by (name) (
+            redlock_history_export_timestamp_seconds
+              - ignoring (name, exported_name) group_right () (redlock:current_start_timestamp_seconds > 0)
+            and topk by (name) (1,
+              redlock_history_export_timestamp_seconds
+                + ignoring (name, exported_name) group_right () 0 * redlock:current_start_timestamp_seconds
+            )
+          ) > min by (name) (redlock_job_max_duration_seconds)
+        annotations:
+          summary: "{{ $labels.name }} has been running for {{ $value | humanizeDuration }}"
 
       # The latest export of any host counts, so one of two hosts can be down or replaced. Hosts that differ in a
       # further label, such as `env`, count separately, because they may export different jobs. last_over_time()

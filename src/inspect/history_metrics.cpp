@@ -3,8 +3,11 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cstdint>
+#include <functional>
 #include <optional>
 #include <string_view>
+#include <vector>
 
 #include "base/text.h"
 #include "base/wall_time.h"
@@ -20,6 +23,8 @@ namespace {
 
 constexpr std::string_view kExportMetric = "redlock_history_export_timestamp_seconds";
 constexpr std::string_view kSuccessMetric = "redlock_history_last_success_timestamp_seconds";
+constexpr std::string_view kDurationMetric = "redlock_history_last_success_duration_seconds";
+constexpr std::string_view kRunningMetric = "redlock_history_current_start_timestamp_seconds";
 constexpr std::string_view kDueMetric = "redlock_history_due_timestamp_seconds";
 constexpr std::string_view kPausedMetric = "redlock_history_paused";
 constexpr std::string_view kServerMetric = "redlock_history_server_up";
@@ -33,6 +38,8 @@ struct Gauge {
 constexpr Gauge kGauges[] = {
     {kExportMetric, "Time of the last complete export; 0: none yet."},
     {kSuccessMetric, "End of the last success on any host; 0: none yet."},
+    {kDurationMetric, "Time that the last success on any host took."},
+    {kRunningMetric, "Start of the run that holds the lock; 0: none."},
     {kDueMetric, "Scheduled time for which the job still has to succeed."},
     {kPausedMetric, "1 if the job is paused, otherwise 0."},
     {kServerMetric, "1 if the last export could read the server, otherwise 0."},
@@ -62,6 +69,13 @@ bool is_success_expected(const job::Job& job) {
   return job.last_ended() != nullptr || std::ranges::any_of(job.history.runs, is_overlong);
 }
 
+/// When the current run has started, or with --slots the oldest one; kEpoch if none is running.
+WallTime current_start(const job::Job& job) {
+  const std::vector<job::Run>& runs = job.history.runs;
+  const auto oldest = std::find_if(runs.rbegin(), runs.rend(), std::mem_fn(&job::Run::is_running));
+  return oldest == runs.rend() ? kEpoch : oldest->started;
+}
+
 /// Whether the server works in spite of `failure`: a key is invalid, or the ACL denies a request.
 /// Every other error counts as an outage, because proxies have no common error code for one.
 bool is_server_working(const redis::Failure& failure) {
@@ -81,6 +95,10 @@ void HistoryMetrics::add(const job::Job& job) {
   const std::string label = report::metric_label("name", job.name);
   if (job.last_success() || is_success_expected(job))
     add_series(kSuccessMetric, label, to_unix(job.last_success().value_or(kEpoch)));
+  if (const job::Run* const success = job.last_successful_run(); success && success->took)
+    add_series(kDurationMetric, label, static_cast<double>(success->took->ms()) / 1000);
+  add_series(kRunningMetric, label, to_unix(current_start(job)));
+
   // If the due time is uncertain, this is its lower bound: an alert may be early, but never late.
   if (job.schedule) add_series(kDueMetric, label, to_unix(job.schedule->due));
   add_series(kPausedMetric, label, job.pause ? 1 : 0);
@@ -108,7 +126,8 @@ void HistoryMetrics::add_servers(const job::Problems& problems) {
   }
 }
 
-void HistoryMetrics::add_series(std::string_view metric, std::string labels, std::int64_t value) {
+template <class Number>
+void HistoryMetrics::add_series(std::string_view metric, std::string labels, Number value) {
   if (!glob_label_.empty()) labels += ',' + glob_label_;
   series_[metric] += fmt::format("{}{{{}}} {}\n", metric, labels, value);
 }

@@ -1,7 +1,6 @@
 // --history --metrics-file: the state of all jobs, for the textfile collector of node_exporter.
 #pragma once
 
-#include <cstdint>
 #include <map>
 #include <string>
 #include <string_view>
@@ -32,7 +31,8 @@ class HistoryMetrics {
 
   /// Adds each server as up or down, by the `problems` of the listing. Required before text().
   void add_servers(const job::Problems& problems);
-  void add_series(std::string_view metric, std::string labels, std::int64_t value);
+  template <class Number>
+  void add_series(std::string_view metric, std::string labels, Number value);
 
   /// Returns the file content `before` with our series in place of their previous values. The lines
   /// of other globs, of runs and of other programs are kept.

@@ -71,13 +71,23 @@ const Run* Job::last_ended() const {
 }
 
 std::optional<WallTime> Job::last_success() const {
-  if (!history.success_age) return schedule ? schedule->last_success : std::nullopt;
-
-  // Prefers the end time of a listed run, because `now` minus the age would vary by a second.
-  for (const Run& run : history.runs) {
-    if (run.is_success() && run.age == history.success_age) return run.ended();
-  }
+  // Prefers the end time of the run, because `now` minus the age would vary by a second.
+  if (const Run* const run = last_successful_run()) return run->ended();
+  if (!history.success_age) return std::nullopt;
   return now - whole_seconds(*history.success_age);
+}
+
+const Run* Job::last_successful_run() const {
+  for (const Run& run : history.runs) {
+    if (run.is_success() && run.age == history.success_age) return &run;
+  }
+  if (!schedule || !schedule->last_success) return nullptr;
+
+  // The record omits runs without an occurrence, so the history may know of a later success.
+  const Run& recorded = *schedule->last_success;
+  if (!history.success_age) return &recorded;
+  const Seconds difference = now - whole_seconds(*history.success_age) - recorded.ended();
+  return std::chrono::abs(difference) <= kSameRun ? &recorded : nullptr;
 }
 
 void Job::mark_undecided_locks() {

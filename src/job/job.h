@@ -139,6 +139,9 @@ struct OccurrenceStatus {
 /// How far a host's clock may be ahead. A run that ends longer than this before its scheduled time
 /// does not count for it, and stored times that are further in the future are ignored.
 inline constexpr Seconds kMaxEarly = std::chrono::minutes(15);
+/// A run in the history and a start in the record are taken to be one run if their times differ by
+/// at most this, and no ID says otherwise.
+inline constexpr Seconds kSameRun{5};
 
 /// The schedule of a job's latest run with --schedule, and what follows from it; due_time.h has
 /// the rules.
@@ -167,8 +170,8 @@ struct Schedule {
   /// The latest start in the occurrence record, if the history lacks it. A history expires after 90
   /// days, so only the record has the last run of a yearly job.
   std::optional<Run> unlisted_run = {};
-  /// When the last success in the record has ended.
-  std::optional<WallTime> last_success = {};
+  /// The last success in the record.
+  std::optional<Run> last_success = {};
 };
 
 /// The names of the servers that have replied, by whether they store the pause of a job.
@@ -244,6 +247,8 @@ struct Job {
   const Run* last_ended() const;
   /// When the last success has ended.
   std::optional<WallTime> last_success() const;
+  /// That run; nullptr if there is none, or if only the time of its end is still stored.
+  const Run* last_successful_run() const;
   /// If `is_available` is unknown, sets the state of every lock to `unknown`, because printing
   /// `free` or `split` would be misleading.
   void mark_undecided_locks();

@@ -18,8 +18,6 @@ constexpr std::size_t kComparedStarts = 10;
 constexpr std::size_t kManySchedules = 3;
 /// A record with this many starts may have lost older ones.
 constexpr std::ptrdiff_t kFullRecord = 60;
-/// An `unrecorded` run within this time of a start in the record is taken to be that start.
-constexpr Seconds kSameRun{5};
 
 Event event_of(const core::Start& start, const Job& job) {
   Event event{.details = store::details_of(start), .counts = start.counts()};
@@ -128,7 +126,7 @@ WallTime find_first_run(Schedule& schedule, const Job& job, const JobCopies& cop
 void add_runs_of_record(Schedule& schedule, const Job& job, const JobCopies& copies,
                         const Events& events) {
   const auto success = std::ranges::find_if(events, &Event::is_success);
-  if (success != events.end()) schedule.last_success = success->end();
+  if (success != events.end()) schedule.last_success = success->run;
 
   const auto last = std::ranges::find_if(events, &Event::counts);
   if (last == events.end() || last->is_listed) return;

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "e2e/virtual_time.h"
 #include "support/document.h"
 #include "support/lock_run.h"
 #include "support/phrases.h"
@@ -66,8 +67,7 @@ struct MonitoringHost {
   /// Checks that exactly `alerts` fire if the file stays unchanged for `minutes`.
   void check_alerts(const std::vector<std::string>& alerts, int minutes = 6) const {
     std::string limits = recipe("Prometheus", "record: redlock_job_max_age_seconds");
-    const std::string example = "refresh";
-    limits.replace(limits.find(example), example.size(), selected_job);
+    limits = replace_all(limits, "refresh", selected_job);
     sandbox.write("/srv/limits.yml", selected_job.empty() ? "" : limits);
     std::ostringstream test;
     test << "rule_files: [limits.yml, " RR_SOURCE_DIR "/scripts/packaging/redlock-run.rules.yml]\n"
@@ -121,6 +121,36 @@ TEST_CASE("monitoring: cron and Prometheus report an overdue job until it is pau
   CHECK(healthy.out + healthy.err == "");
   host.export_metrics();
   host.check_alerts({});
+}
+
+TEST_CASE("monitoring: Prometheus reports a run that exceeds the limit in the recipe") {
+  SKIP_UNLESS(has_program("promtool", "prometheus"));
+  RedisServer server;
+  VirtualTime time(server);
+  const TempDir dir;
+  dir.write("limits.yml", recipe("Prometheus", "record: redlock_job_max_duration_seconds"));
+  Run run = time.launch({"--ttl", "1d", "nightly", "-c", "echo on; exec sleep 600"}).start();
+  run.run_until([&run] { return !run.out().empty(); });
+
+  for (const int hours : {1, 3}) {
+    time.advance_to(hours * VirtualTime::kHour);
+    CHECK_EXIT(time.run({"--history", "--metrics-file", dir.file("jobs.prom")}), exit_with(0));
+    std::string test = "rule_files: [limits.yml, " RR_SOURCE_DIR
+                       "/scripts/packaging/redlock-run.rules.yml]\ntests:\n- input_series:\n";
+    for (const std::string& line : lines_of(read_file(dir.file("jobs.prom")))) {
+      if (!line.starts_with('#'))
+        test += "  - {series: '" + replace_all(line, " ", "', values: '") + "x5'}\n";
+    }
+    test +=
+        "  promql_expr_test:\n  - expr: count(ALERTS{alertname='JobRunningTooLong'})\n"
+        "    eval_time: 2m\n    exp_samples: [";
+    test += hours == 3 ? "{value: 1}]\n" : "]\n";
+
+    const ProcessResult result =
+        Launch({"promtool", "test", "rules", dir.write("test.yml", test)}).run();
+    INFO(test, result.out);
+    CHECK_EXIT(result, exit_with(0));
+  }
 }
 
 TEST_CASE("monitoring: cron and Prometheus report a job without a schedule until it succeeds") {
@@ -265,7 +295,7 @@ TEST_CASE("monitoring: --pause does not clear JobWithoutSuccess, and --forget re
   CHECK_EXIT(host.shell("redlock-run --forget dump --yes").run(), exit_with(0));
   const std::string metrics = host.export_metrics();
   CHECK(!contains(metrics, "dump"));
-  CHECK(!contains(metrics, "seconds{name="));
+  CHECK(!contains(metrics, "success_timestamp_seconds{name="));
   CHECK(contains(metrics, "redlock_history_paused{name=\"new\"} 1\n"));
 }
 

@@ -93,6 +93,54 @@ tests:
           - {value: 1, labels: '{name="typo"}'}
           - {value: 1, labels: '{name="lost"}'}
 
+  - name: JobRunningTooLong applies only to the selected jobs, from the limit until the run ends
+    interval: 5m
+    input_series:
+      - {series: 'redlock_history_export_timestamp_seconds', values: '0+300x24'}
+      - {series: 'redlock_job_max_duration_seconds{name="hung"}', values: '1800x24'}
+      - {series: 'redlock_history_current_start_timestamp_seconds{name="hung"}', values: '0 300x11 0x11'}
+      - {series: 'redlock_job_max_duration_seconds{name="patient"}', values: '7200x24'}
+      - {series: 'redlock_history_current_start_timestamp_seconds{name="patient"}', values: '0 300x23'}
+      - {series: 'redlock_history_current_start_timestamp_seconds{name="unselected"}', values: '0 300x23'}
+      - {series: 'redlock_job_max_duration_seconds{name="idle"}', values: '1800x24'}
+      - {series: 'redlock_history_current_start_timestamp_seconds{name="idle"}', values: '0x24'}
+      # Each export finds another run.
+      - {series: 'redlock_job_max_duration_seconds{name="frequent"}', values: '120x24'}
+      - {series: 'redlock_history_current_start_timestamp_seconds{name="frequent"}', values: '0 240+300x23'}
+    alert_rule_test:
+      - {eval_time: 35m, alertname: JobRunningTooLong}
+      - eval_time: 40m
+        alertname: JobRunningTooLong
+        exp_alerts:
+          - exp_labels: {name: hung}
+            exp_annotations: {summary: "hung has been running for 35m 0s"}
+      - {eval_time: 65m, alertname: JobRunningTooLong}
+
+  - name: for JobRunningTooLong, the latest export that has the start decides, with one alert
+    interval: 5m
+    input_series:
+      - {series: 'redlock_job_max_duration_seconds{name="hung"}', values: '600x24'}
+      - {series: 'redlock_job_max_duration_seconds{name="ended"}', values: '600x24'}
+      - {series: 'redlock_job_max_duration_seconds{name="unknown"}', values: '600x24'}
+      - {series: 'redlock_history_export_timestamp_seconds{instance="a",name="a"}', values: '0+300x24'}
+      - series: 'redlock_history_current_start_timestamp_seconds{instance="a",name="a",exported_name="hung"}'
+        values: '1x24'
+      - series: 'redlock_history_current_start_timestamp_seconds{instance="a",name="a",exported_name="ended"}'
+        values: '1x12 0x11'
+      # This file is no longer updated after 30 minutes.
+      - {series: 'redlock_history_export_timestamp_seconds{instance="b"}', values: '0+300x5 1800x18'}
+      - {series: 'redlock_history_current_start_timestamp_seconds{instance="b",name="hung"}', values: '1x24'}
+      - {series: 'redlock_history_current_start_timestamp_seconds{instance="b",name="ended"}', values: '1x24'}
+      - {series: 'redlock_history_current_start_timestamp_seconds{instance="b",name="unknown"}', values: '0x5 1790x18'}
+      # This host has a version without the metric.
+      - {series: 'redlock_history_export_timestamp_seconds{instance="old"}', values: '1+300x24'}
+      - {series: 'redlock_history_paused{instance="old",name="hung"}', values: '0x24'}
+    promql_expr_test:
+      - expr: ALERTS
+        eval_time: 2h
+        exp_samples:
+          - {value: 1, labels: 'ALERTS{alertstate="firing",alertname="JobRunningTooLong",name="hung"}'}
+
   - name: HistoryExportStale fires once, for a day after the last host with the same labels has gone down
     interval: 1m
     input_series:

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "e2e/once_job.h"
+#include "e2e/virtual_time.h"
 #include "support/lock_run.h"
 #include "support/phrases.h"
 #include "support/quorum.h"
@@ -19,6 +20,8 @@ namespace {
 
 const std::string kExportSeries = "redlock_history_export_timestamp_seconds";
 const std::string kSuccessSeries = "redlock_history_last_success_timestamp_seconds";
+const std::string kDurationSeries = "redlock_history_last_success_duration_seconds";
+const std::string kStartSeries = "redlock_history_current_start_timestamp_seconds";
 const std::string kDueSeries = "redlock_history_due_timestamp_seconds";
 const std::string kPausedSeries = "redlock_history_paused";
 const std::string kServerSeries = "redlock_history_server_up";
@@ -81,6 +84,70 @@ TEST_CASE("the export has each job's last success, due time and pause") {
   CHECK(exported_value(metrics, kPausedSeries + R"({name="plain"})") == 1);
 }
 
+TEST_CASE("the export has the start of the oldest run whose lease has not ended") {
+  ExportingHost host;
+  RedisServer& server = host.quorum[0];
+  VirtualTime time(server);
+  const auto start = [&time](const std::string& slots) {
+    Run run = time.launch({"--ttl", "1h", "--slots", slots, "job", "-c", "echo on; exec sleep 600"})
+                  .start();
+    run.run_until([&run] { return !run.out().empty(); });
+    return run;
+  };
+  const auto exported_start = [&] {
+    CHECK_EXIT(time.run({"--history", "--metrics-file", host.file}), exit_with(0));
+    return exported_value(read_file(host.file), kStartSeries + R"({name="job"})");
+  };
+
+  CHECK_EXIT(time.run({"job", "true"}), exit_with(0));
+  CHECK(exported_start() == 0);
+  std::string slots = "1";
+  SUBCASE("one holder") {}
+  SUBCASE("two slots") {
+    slots = "2";
+  }
+
+  std::vector<Run> runs;
+  for (int i = 1; i <= std::stoi(slots); ++i) {
+    time.advance_to(i * VirtualTime::kHour);
+    runs.push_back(start(slots));
+  }
+  time.advance_to(3 * VirtualTime::kHour);
+  const std::time_t first = VirtualTime::kStart + VirtualTime::kHour;
+  CHECK(exported_start() >= first - 1);
+  CHECK(exported_start() < first + VirtualTime::kMinute);
+
+  for (Run& run : runs) run.signal(SIGKILL);
+  CHECK(exported_start() >= first - 1);
+  for (const char* key : {"lock:job", "lock:job#1", "lock:job#2"})
+    server.command({"PEXPIRE", key, "1"});
+  CHECK(wait_until([&] { return exported_start() == 0; }));
+}
+
+TEST_CASE("the export has the duration of the last success, as long as that is stored") {
+  const ExportingHost host;
+  const auto duration_of = [&host](const std::string& name) {
+    const std::string metrics = host.export_metrics();
+    const std::string series = kDurationSeries + "{name=\"" + name + "\"} ";
+    const std::size_t at = metrics.find(series);
+    return at == std::string::npos ? -1 : std::stod(metrics.substr(at + series.size()));
+  };
+
+  host.run({"failing", "false"}, 1);
+  CHECK(duration_of("failing") == -1);
+  host.run({"plain", "sleep", "0.2"});
+  host.run({"--schedule", "@yearly", "scheduled", "sleep", "0.2"});
+  const double took = duration_of("scheduled");
+  for (const double seconds : {took, duration_of("plain")}) CHECK((seconds >= 0.2 && seconds < 20));
+
+  // Only the occurrence record keeps a success that the history has dropped.
+  for (int i = 0; i < 20; ++i) {
+    for (const char* name : {"plain", "scheduled"}) host.run({name, "false"}, 1);
+  }
+  CHECK(duration_of("plain") == -1);
+  CHECK(duration_of("scheduled") == took);
+}
+
 TEST_CASE("the export of a GLOB or NAME has it as a label of every series") {
   ExportingHost host;
   for (const char* name : {"db", "web"}) host.run({"--schedule", "@yearly", name, "true"});
@@ -90,7 +157,8 @@ TEST_CASE("the export of a GLOB or NAME has it as a label of every series") {
     const std::string label = "glob=\"" + glob + "\"}";
     const std::string job_labels = R"({name="db",)" + label;
     CHECK(exported_value(metrics, kExportSeries + '{' + label) > 0);
-    for (const std::string& metric : {kSuccessSeries, kDueSeries, kPausedSeries})
+    for (const std::string& metric :
+         {kSuccessSeries, kDurationSeries, kStartSeries, kDueSeries, kPausedSeries})
       CHECK(exported_value(metrics, metric + job_labels) >= 0);
     CHECK(exported_value(metrics, series_of(host.quorum[0], ",glob=\"" + glob + '"')) == 1);
     CHECK(!contains(metrics, "web"));
