@@ -140,6 +140,8 @@ void LeaseLogger::on_survivors(const std::vector<pid_t>& pids) {
 }
 
 void LeaseLogger::tick(TimePoint now) {
+  // Under a lease, the next round or the timeout of a pending request is at most this far away.
+  stall_.expect_timer(now + config_.lock.timing.renew_interval);
   if (holds_lease() && !loss_logged_) log_server_warnings(now, false);
 
   if (slow_release_at_ <= now && !run_.done()) {
@@ -159,8 +161,7 @@ bool LeaseLogger::holds_lease() const {
   return run_.lease().state() == core::Lease::State::holding;
 }
 
-std::string LeaseLogger::loss_text(core::Loss why, TimePoint now) const {
-  const std::string reasons = reasons_.of_renewal(now);
+std::string LeaseLogger::loss_text(core::Loss why, const std::string& reasons) const {
   if (why != core::Loss::expired)
     return lost_key_text(why, key_) + (reasons.empty() ? "" : " (" + reasons + ")");
   if (suspended_) return "it expired while COMMAND was suspended";
@@ -179,9 +180,9 @@ void LeaseLogger::log_lost(core::Loss why, TimePoint now) {
     consequence = "stopping COMMAND before another client can acquire the lock";
   }
 
-  std::string text = fmt::format("lease lost: {}; {}", loss_text(why, now), consequence);
-  const bool is_outage =
-      why == core::Loss::expired && !suspended_ && !reasons_.of_renewal(now).empty();
+  const std::string reasons = reasons_.of_renewal(now, stall_.last_stall());
+  std::string text = fmt::format("lease lost: {}; {}", loss_text(why, reasons), consequence);
+  const bool is_outage = why == core::Loss::expired && !suspended_ && !reasons.empty();
   if (is_outage && config_.lock.auto_timing) {
     text += fmt::format("; with --ttl auto, this job survives an outage of {}",
                         format_duration(core::tolerated_outage(*config_.lock.auto_timing)));

@@ -13,6 +13,7 @@
 #include "config/config.h"
 #include "core/run.h"
 #include "report/server_warnings.h"
+#include "report/stall_detector.h"
 
 namespace redlock::report {
 
@@ -26,6 +27,7 @@ class LeaseLogger {
   LeaseLogger(const config::Config& config, const core::Run& run,
               const std::vector<std::string>& servers, const FailureReasons& reasons, Log& log);
 
+  void on(const core::Tick&, TimePoint now) { stall_.on_timer(now); }
   void on(const core::Granted& granted, TimePoint now);
   void on(const core::StartDeclined&, TimePoint) { loss_logged_ = false; }
   void on(const core::Extended&, TimePoint) { suspended_ = false; }
@@ -48,7 +50,7 @@ class LeaseLogger {
 
  private:
   bool holds_lease() const;
-  std::string loss_text(core::Loss why, TimePoint now) const;
+  std::string loss_text(core::Loss why, const std::string& reasons) const;
   void log_lost(core::Loss why, TimePoint now);
   void log_or_defer(std::string text);
   void log_unrecorded();
@@ -60,6 +62,7 @@ class LeaseLogger {
   const FailureReasons& reasons_;
   Log& log_;
   ServerWarnings server_warnings_;
+  StallDetector stall_;
   std::optional<TimePoint> granted_at_;
   /// The key that was acquired.
   LockKey key_;

@@ -192,7 +192,8 @@ std::string FailureReasons::of_refusal(bool include_held, TimePoint now) const {
   return fmt::format("{}: answered too late to start COMMAND", fmt::join(servers_, ", "));
 }
 
-std::string FailureReasons::of_renewal(TimePoint now) const {
+std::string FailureReasons::of_renewal(TimePoint now, TimePoint resumed_at) const {
+  const Duration node_timeout = lease_.config().timing.node_timeout;
   std::vector<std::string> all;
   for (std::size_t i = 0; i < servers_.size(); ++i) {
     const core::ServerReport& report = lease_.report(ServerIndex(i));
@@ -204,13 +205,13 @@ std::string FailureReasons::of_renewal(TimePoint now) const {
       reason = "held by another client";
     } else if (report.awaiting_since.is_never()) {
       continue;
-    } else {
+    } else if (std::max(report.awaiting_since, resumed_at) + node_timeout <= now) {
       const std::string pending = pending_(i);
       const bool is_stale = now - report.received_at > lease_.connect_limit();
       if (reason.empty() || (is_stale && !pending.empty())) reason = pending;
       if (reason.empty()) reason = "no reply for " + format_duration(now - report.awaiting_since);
     }
-    all.push_back(servers_[i] + ": " + reason);
+    if (!reason.empty()) all.push_back(servers_[i] + ": " + reason);
   }
   return fmt::format("{}", fmt::join(all, "; "));
 }

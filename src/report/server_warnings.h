@@ -65,7 +65,9 @@ class FailureReasons {
   /// Why the lock was refused: the text of of_servers() or, if empty, that the replies were late.
   std::string of_refusal(bool include_held, TimePoint now) const;
   /// The servers that have not confirmed the renewal or no longer have our key. May be empty.
-  std::string of_renewal(TimePoint now) const;
+  /// A server is not blamed for silence until it has had the node timeout since `resumed_at`, the
+  /// end of the last stall of this process.
+  std::string of_renewal(TimePoint now, TimePoint resumed_at) const;
   /// The servers that have not confirmed the release.
   std::string of_release() const;
 

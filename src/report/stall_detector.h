@@ -15,6 +15,8 @@ class StallDetector {
   }
   /// Whether a timer has just fired much too late.
   bool has_just_stalled(TimePoint now) const { return now - stalled_at_ < kStall; }
+  /// When a timer last fired much too late; past() if none has.
+  TimePoint last_stall() const { return stalled_at_; }
 
  private:
   static constexpr Duration kStall = Duration::milliseconds(500);

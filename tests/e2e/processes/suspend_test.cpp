@@ -11,6 +11,7 @@
 #include "support/proxy.h"
 #include "support/requirements.h"
 #include "support/terminal.h"
+#include "support/test_size.h"
 
 namespace redlock::test {
 namespace {
@@ -109,6 +110,33 @@ TEST_CASE("if the runner and COMMAND are stopped, COMMAND is killed and the run 
   run.signal(SIGCONT);
   CHECK_EXIT(run.wait(), exit_with(122));
   CHECK(only_records_left(server));
+}
+
+TEST_CASE("a runner that resumes after the stop deadline does not blame its healthy server") {
+  RedisServer server;
+  Proxy network(server.port());
+  const TempDir dir;
+  // The stop deadline is 2.4 s after a renewal, and the lease ends after 5.9 s.
+  Run run = redlock({"-r", network.url(), "-vv", "--ttl", "6s", "-k", "3s", "job", probe(), "touch",
+                     dir.file("in"), "await", dir.file("never")})
+                .start();
+  REQUIRE(wait_until([&dir] { return exists(dir.file("in")); }));
+  const pid_t command = run.command();
+  SUBCASE("between two renewals") {}
+  SUBCASE("while a renewal is pending") {
+    SKIP_UNLESS(full_size());
+    network.freeze();
+    run.run_until([&run] { return contains(run.err(), ": renew #"); });
+  }
+
+  run.signal(SIGSTOP);
+  network.pass();
+  CHECK(wait_until([&] { return !is_running(command); }));
+  // A stop of the runner is noticed only if it is longer than the renewal interval.
+  sleep_for(milliseconds(is_full_size() ? 2'000 : 0));
+  run.signal(SIGCONT);
+  CHECK_EXIT(run.wait(), exit_with(122));
+  CHECK_MESSAGE(contains(run.err(), "in time (redlock-run was suspended"), run.err());
 }
 
 TEST_CASE("on a terminal, resuming only COMMAND also resumes the runner") {
