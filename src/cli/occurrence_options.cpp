@@ -9,6 +9,7 @@
 #include "schedule/canonical_text.h"
 #include "schedule/day_fields.h"
 #include "schedule/occurrence.h"
+#include "schedule/posix_tz.h"
 #include "schedule/syntax.h"
 #include "schedule/time_zone.h"
 #include "schedule/zone_name.h"
@@ -28,7 +29,19 @@ bool is_first_cron_field(const std::string& text) {
   return schedule::parse_schedule(text + " * * * *").ok() || ::access(text.c_str(), F_OK) == 0;
 }
 
-void apply_schedule(config::LockConfig& lock, const std::string& text, config::GetEnv get_env,
+/// Warns if `zone`, which is part of a calendar expression, is not the name of a zone file.
+void warn_about_posix_zone(Settings& settings, const std::string& zone) {
+  if (!schedule::is_posix_tz(zone) || schedule::read_zone_file(schedule::zone_path(zone))) return;
+
+  settings.warnings.push_back(
+      {LogLevel::warning,
+       fmt::format("--schedule: '{}' is read as a POSIX TZ string, whose sign is reversed: UTC+2 "
+                   "is two hours behind UTC; systemd rejects it, so use a name such as "
+                   "Europe/Berlin",
+                   zone)});
+}
+
+void apply_schedule(Settings& settings, const std::string& text, config::GetEnv get_env,
                     WallTime now) {
   const Result<schedule::ParsedSchedule> parsed = schedule::parse_schedule(text);
   if (!parsed && is_first_cron_field(text)) {
@@ -44,6 +57,7 @@ void apply_schedule(config::LockConfig& lock, const std::string& text, config::G
   const schedule::UtcOffset zone =
       value_or_fail(own_zone.empty() ? schedule::time_zone(cron_tz, get_env("TZ"))
                                      : schedule::shared_zone(own_zone));
+  warn_about_posix_zone(settings, own_zone);
 
   const schedule::Occurrence current = schedule::current_occurrence(expression, zone, now);
   if (current.next_due - now > schedule::kMaxSearch) {
@@ -52,6 +66,7 @@ void apply_schedule(config::LockConfig& lock, const std::string& text, config::G
         "hour, or UTC");
   }
 
+  config::LockConfig& lock = settings.lock;
   lock.occurrence.id = current.id;
   lock.occurrence.details = {.schedule = schedule::canonical_text(expression),
                              .zone = schedule::zone_name(cron_tz, get_env("TZ")),
@@ -88,7 +103,7 @@ void resolve_occurrence(Settings& settings, config::GetEnv get_env, WallTime now
   occurrence.max_starts = settings.attempts.value_or(settings.schedule ? 1 : 0);
   occurrence.max_delay = settings.max_delay.value_or(Duration::infinite());
   occurrence.may_poll = settings.max_delay || occurrence.max_starts != 1;
-  if (settings.schedule) apply_schedule(settings.lock, *settings.schedule, get_env, now);
+  if (settings.schedule) apply_schedule(settings, *settings.schedule, get_env, now);
 }
 
 }  // namespace redlock::cli

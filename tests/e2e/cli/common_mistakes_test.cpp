@@ -70,6 +70,15 @@ TEST_CASE("if a number of months is rejected, the first message explains the uni
   CHECK(result.err.starts_with("redlock-run: --ttl: 5M is 152 days, because M means months"));
 }
 
+TEST_CASE("an offset as the zone of a schedule causes a warning that -q suppresses") {
+  const RedisServer server;
+  const Launch run = redlock(server, {"--schedule", "02:30 UTC+2", "job", "true"});
+  CHECK(contains(run.run().err, "POSIX TZ string, whose sign is reversed"));
+  const ProcessResult quiet = Launch(run).env("REDLOCK_RUN_QUIET", "1").run();
+  CHECK_EXIT(quiet, exit_with(0));
+  CHECK(quiet.err == "");
+}
+
 TEST_CASE("an empty password in a URL is no password") {
   RedisServer open;
   CHECK_EXIT(redlock({"-r", open.url(":"), "job", "true"}).run(), exit_with(0));
