@@ -12,39 +12,22 @@
 #include "base/text.h"
 #include "base/wall_time.h"
 #include "check/outage_tolerance.h"
+#include "check/permissions.h"
 #include "redis/errors.h"
 #include "report/format.h"
-#include "store/keys.h"
+#include "store/lease_scripts.h"
 
 namespace redlock::check {
 namespace {
 
-/// Optional permissions, and the effect of missing them.
-struct OptionalPermission {
-  const char* commands;
-  const char* effect;
-};
-constexpr OptionalPermission kOptionalPermissions[] = {
-    {"zadd zrange zrank zrem publish subscribe unsubscribe",
-     "waiters poll instead of being notified"},
-    {"role",
-     "a lagging replica cannot be distinguished from a master that lost the key, and the replicas "
-     "are not checked"},
-    {"info", "--min-uptime and the detection of duplicate servers do not work"},
-    {"cluster",
-     "there is no fallback if the nodes in the URL fail, and the other masters are not checked"},
-};
 /// Appended to advice to change the settings, if the server refuses CONFIG.
 constexpr const char* kConfigUnavailable =
     " (CONFIG is not available to this user; use an administrator account or the service's "
     "settings)";
-constexpr std::string_view kRequiredCommands[] = {"eval",    "get", "set", "pttl",
-                                                  "pexpire", "del", "wait"};
-
-/// The ACL rule for `command`. CLUSTER gets only SLOTS: +cluster also allows administration.
-std::string command_rule(const std::string& command) {
-  return command == "cluster" ? "+cluster|slots" : "+" + command;
-}
+constexpr const char* kEffectOfLoss =
+    "a job can run again despite --schedule, --once-for, --once-per or --min-hold";
+/// A certificate that expires within this time is a warning.
+constexpr std::chrono::days kRenewalTime{14};
 
 class ServerChecks {
  public:
@@ -60,12 +43,8 @@ class ServerChecks {
     check_role();
     check_address();
     check_requests();
-    if (facts_.tried) {
-      check_permissions();
-    } else if (facts_.failures.contains("cluster")) {
-      report_unchecked("rights", "cluster", "the permissions and the other masters");
-    }
-    if (!facts_.failures.contains("eval")) check_keys();
+    append(check_permissions(facts_, config_));
+    check_listing();
 
     if (!facts_.info.empty()) {
       check_eviction();
@@ -81,7 +60,7 @@ class ServerChecks {
     check_replica_access();
     check_replica_clocks();
     check_latency();
-    check_certificate();
+    append(check_certificates(facts_.certificates, now_));
     return std::move(findings_);
   }
 
@@ -90,33 +69,19 @@ class ServerChecks {
     findings_.push_back({severity, std::move(category), std::move(text)});
   }
 
-  /// The advice to give `rules` to the user. The command has a line of its own, which is not
-  /// wrapped, because its first part would also be a valid command.
-  std::string acl_remedy(const std::string& rules) const {
-    return fmt::format(
-        "run this in redis-cli on every node:\n  ACL SETUSER {} {}\n"
-        "Save it with CONFIG REWRITE or ACL SAVE, and repeat --check",
-        facts_.url.user.empty() ? "default" : facts_.url.user, rules);
-  }
-
-  /// The server's error for the tested `command`; empty if it has succeeded.
-  std::string error_of(const std::string& command) const {
-    const auto failure = facts_.failures.find(command);
-    return failure == facts_.failures.end() ? "" : failure->second;
+  void append(const std::vector<Finding>& findings) {
+    findings_.insert(findings_.end(), findings.begin(), findings.end());
   }
 
   /// Reports that `subject` cannot be checked without the reply to `command`.
   void report_unchecked(const char* category, const std::string& command, const char* subject) {
-    const std::string error = error_of(command);
-    std::string cause = is_request_failure(error) ? "failed" : "is not supported";
-    std::string remedy = "check manually";
-    if (redis::is_denied_by_acl(error)) {
-      cause = "is denied";
-      remedy = fmt::format("allow it in the ACL ({}), or {}", command_rule(command), remedy);
-    }
+    const std::string error = facts_.error_of(command);
+    const char* cause = is_request_failure(error) ? "failed" : "is not supported";
+    if (redis::is_denied_by_acl(error)) cause = "is denied";
 
     add(Severity::warning, category,
-        fmt::format("{} {}: cannot check {}; {}", ascii_upper(command), cause, subject, remedy));
+        fmt::format("{} {}: cannot check {}; check manually", command_name(command), cause,
+                    subject));
   }
 
   /// Adds an "incomplete" finding for each distinct error, such as LOADING, that has prevented a
@@ -130,24 +95,21 @@ class ServerChecks {
     const auto check = [&](const std::string& command, const std::string& error) {
       if (!is_request_failure(error) || !reported.insert(error).second) return;
       add(Severity::bad, kIncomplete,
-          fmt::format("{} failed: {}; repeat --check", ascii_upper(command),
+          fmt::format("{} failed: {}; repeat --check", command_name(command),
                       redis::server_error_text(error)));
     };
 
     for (const auto& [command, error] : facts_.failures) check(command, error);
     if (facts_.failures.contains("eval")) return;
-    for (const std::string& error : key_errors()) check("eval", error);
-  }
-
-  std::vector<std::string> key_errors() const {
-    return {facts_.keys_error, facts_.history_error, facts_.record_error, facts_.pause_error,
-            facts_.archive_error};
+    for (const std::string& error : facts_.key_errors()) check("eval", error);
+    check("eval", facts_.other_lock_error);
   }
 
   void check_role() {
-    if (!facts_.in_cluster() && facts_.info.number("cluster_enabled") == 1) {
-      add(Severity::bad, "role", redis::kClusterRemedy);
-    }
+    // The only master of a cluster works like a single server, until a failover or a resharding.
+    if (!facts_.in_cluster() && facts_.info.number("cluster_enabled") == 1)
+      add(facts_.listing_failure ? Severity::bad : Severity::warning, "role",
+          redis::kClusterRemedy);
 
     const std::string role = facts_.role.empty() ? facts_.info.field("role") : facts_.role;
     if (role == "slave") {
@@ -170,147 +132,20 @@ class ServerChecks {
         "local address; other hosts must connect to this same server by its host name");
   }
 
-  /// Adds the ACL SETUSER rules that fix this error of `command`. They omit permissions that the
-  /// user is known to have, because Redis rejects a pattern that a wider one covers.
-  void add_rules(std::string& rules, const std::string& command, const std::string& error) const {
-    const auto add_rule = [&rules](const std::string& rule) {
-      if (rules.find(rule) == std::string::npos) rules += rule;
-    };
-    const std::string locks = store::escape_pattern(config_.lock.prefix);
-    const std::string channels = fmt::format(" &{{{}*", locks);
-    const std::string keys = fmt::format(" ~{0}* ~{{{0}*", locks);
+  void check_listing() {
+    const std::optional<redis::Failure>& failure = facts_.listing_failure;
+    if (!failure) return;
 
-    if (redis::is_unspecified_denial(error)) {
-      // Dragonfly does not say what was denied, so guess keys or channels from the command.
-      if (command == "get" || command == "zadd") add_rule(keys);
-      if (command == "publish") add_rule(channels);
-    } else if (error.find("channel") != std::string::npos) {
-      return add_rule(channels);
-    } else if (error.find(" key") != std::string::npos) {
-      return add_rule(keys);
+    if (failure->cause == redis::Failure::Cause::missing_slots) {
+      add(Severity::warning, "listings", "the monitor and other listings fail: " + failure->reason);
+    } else {
+      add(Severity::bad, kIncomplete,
+          fmt::format("cannot test a listing: {}; repeat --check", failure->reason));
     }
-
-    // If EVAL is denied, suggest all required commands, because none of them could be tested.
-    add_rule(command == "eval" ? " +eval +get +set +pttl +pexpire +del"
-                               : " " + command_rule(command));
-  }
-
-  void check_permissions() {
-    std::string missing;
-    for (const std::string_view command : kRequiredCommands) {
-      const auto failure = facts_.failures.find(std::string(command));
-      if (failure == facts_.failures.end()) continue;
-      if (redis::is_script_rejected(failure->second)) {
-        add(Severity::warning, "scripts",
-            fmt::format("--slots does not work on this server, and waiters poll: {}",
-                        redis::classify_error(failure->second).reason));
-        return;
-      }
-      if (!redis::is_denied_by_acl(failure->second)) {
-        add(Severity::bad, "locks",
-            fmt::format("cannot be acquired now: {}", redis::server_error_text(failure->second)));
-        return;
-      }
-      add_rules(missing, failure->first, failure->second);
-    }
-    if (!missing.empty()) {
-      add(Severity::bad, "rights", "missing permissions; " + acl_remedy(missing.substr(1)));
-    }
-
-    bool has_optional = true;
-    for (const OptionalPermission& permission : kOptionalPermissions) {
-      if (!check_optional(permission)) has_optional = false;
-    }
-
-    if (!missing.empty() || !has_optional || redis::is_key_denied(facts_.record_error)) return;
-    if (std::ranges::any_of(key_errors(), is_request_failure)) return;
-    const bool complete = facts_.unusable_replicas.empty() && facts_.unchecked_replicas.empty() &&
-                          facts_.replicas_without_pause.empty() &&
-                          std::ranges::none_of(key_errors(), redis::is_key_denied);
-    add(Severity::good, "rights", complete ? "complete" : "sufficient on this node");
-  }
-
-  void check_keys() {
-    if (std::ranges::any_of(key_errors(), is_request_failure)) return;
-    if (!facts_.keys_error.empty()) {
-      return add(Severity::bad, "keys", redis::classify_error(facts_.keys_error).reason);
-    }
-
-    if (!facts_.history_error.empty()) {
-      add(Severity::warning, "history",
-          fmt::format("runs are not recorded: {}; see PERMISSIONS in redlock-run-servers(7)",
-                      redis::server_error_text(facts_.history_error)));
-    }
-    if (!facts_.record_error.empty()) {
-      report_record_error();
-    } else if (!facts_.archive_error.empty()) {
-      add(Severity::warning, "occurrences",
-          fmt::format("only the last 128 IDs of a job stay done: {}; to allow its archives, {}",
-                      redis::classify_error(facts_.archive_error).reason,
-                      acl_remedy("~{" + lock_pattern().get() + "}:archive/*")));
-    }
-
-    check_pause_key();
-  }
-
-  LockKey lock_pattern() const { return LockKey(store::escape_pattern(config_.lock.prefix) + "*"); }
-
-  void check_pause_key() {
-    const std::string effect = "--pause and --resume fail, and runs can start during a pause";
-    const std::string remedy =
-        "; to allow it, " + acl_remedy("~" + store::pause_key(lock_pattern()));
-
-    if (!facts_.pause_error.empty()) {
-      add(Severity::warning, "pause",
-          fmt::format("{}: {}{}", effect, redis::classify_error(facts_.pause_error).reason,
-                      redis::is_denied_by_acl(facts_.pause_error) ? remedy : ""));
-    }
-    for (const std::string& replica : facts_.replicas_without_pause) {
-      add(Severity::warning, "pause",
-          fmt::format("replica {} denies access to the pause key: after a failover to it, {}{}",
-                      replica, effect, remedy));
-    }
-  }
-
-  void report_record_error() {
-    std::string text = "--schedule and --once-for cannot access their record: " +
-                       redis::classify_error(facts_.record_error).reason;
-    if (redis::is_denied_by_acl(facts_.record_error)) {
-      text += "; to allow it, " + acl_remedy("~" + store::occurrence_key(lock_pattern()));
-    }
-    add(config_.lock.occurrence.exists() ? Severity::bad : Severity::warning, "occurrences",
-        std::move(text));
-  }
-
-  /// Warns if a command of `permission` is denied or unsupported. Returns whether all succeeded.
-  bool check_optional(const OptionalPermission& permission) {
-    bool succeeded = true;
-    std::string missing;
-    std::vector<std::string> unsupported;
-    for (std::string_view rest = permission.commands; !rest.empty();) {
-      const std::string command(take_field(rest, " "));
-      const std::string error = error_of(command);
-      if (error.empty()) continue;
-      succeeded = false;
-      if (redis::is_denied_by_acl(error)) {
-        add_rules(missing, command, error);
-      } else if (!is_request_failure(error)) {
-        unsupported.push_back(ascii_upper(command));
-      }
-    }
-
-    if (!unsupported.empty()) {
-      add(Severity::warning, "rights",
-          fmt::format("the server does not support {}: {}", report::comma_separated(unsupported),
-                      permission.effect));
-    } else if (!missing.empty()) {
-      add(Severity::warning, "rights", fmt::format("without{}: {}", missing, permission.effect));
-    }
-    return succeeded;
   }
 
   std::string config_hint() const {
-    if (facts_.snapshots || is_request_failure(error_of("config"))) return {};
+    if (facts_.snapshots || is_request_failure(facts_.error_of("config|get"))) return {};
     return kConfigUnavailable;
   }
 
@@ -340,14 +175,21 @@ class ServerChecks {
         config_hint(), persist_setting("appendonly yes --appendfsync always"), replica_hint());
   }
 
-  /// Advises noeviction only for a server that stores nothing but locks. On a cache, it would make
-  /// every write of the application fail when memory is full.
+  bool is_nearly_full() const {
+    const std::int64_t max_memory = facts_.info.number("maxmemory");
+    return max_memory > 0 && facts_.info.number("used_memory") > max_memory / 10 * 9;
+  }
+
+  /// Advises noeviction only for a server that stores nothing but locks, and has room for more. It
+  /// makes every write fail when memory is full.
   std::string eviction_remedy() const {
     if (!facts_.info.field("dragonfly_version").empty()) return "use a server without cache_mode";
     if (!facts_.has_other_keys) {
       return "use a server that is not a cache, and set its maxmemory-policy to noeviction";
     }
     if (*facts_.has_other_keys) return "it is used as a cache, so use another server for locks";
+    if (is_nearly_full())
+      return "its memory is nearly full, so raise maxmemory, and repeat --check";
     return "it stores only locks, so run in redis-cli: CONFIG SET maxmemory-policy noeviction, "
            "and " +
            persist_setting("maxmemory-policy noeviction") + config_hint() + replica_hint();
@@ -355,7 +197,6 @@ class ServerChecks {
 
   void check_eviction() {
     const std::string policy = facts_.info.field("maxmemory_policy");
-    const std::int64_t max_memory = facts_.info.number("maxmemory");
     if (facts_.info.may_evict()) {
       std::string risk = "the server may evict locks when its memory is full";
       if (config_.lock.occurrence.exists())
@@ -368,21 +209,37 @@ class ServerChecks {
           Severity::warning, "eviction",
           "unknown: INFO has no maxmemory_policy; make sure that the server does not evict keys");
     }
-    if (max_memory == 0 && policy != "noeviction") {
+    if (facts_.info.number("maxmemory") == 0 && policy != "noeviction") {
       return add(Severity::good, "eviction", policy + ", but memory is not limited (maxmemory)");
     }
 
-    const bool nearly_full =
-        max_memory > 0 && facts_.info.number("used_memory") > max_memory / 10 * 9;
-    if (!nearly_full) return add(Severity::good, "eviction", "none");
+    if (!is_nearly_full()) return add(Severity::good, "eviction", "none");
     add(Severity::warning, "eviction",
         "none, but memory is nearly full, and a full server cannot grant locks; raise maxmemory");
   }
 
-  void check_persistence() {
-    if (facts_.info.field("aof_enabled") == "1") {
+  /// With AOF, a crash of Redis alone loses nothing, but one of its host loses unsynced writes.
+  void check_fsync() {
+    if (facts_.fsync == "always")
       return add(Severity::good, "persistence", "AOF is enabled (appendonly)");
+    if (facts_.fsync == "everysec") {
+      return add(Severity::good, "persistence",
+                 "AOF is enabled, but a crash of the server's host can lose the last two seconds "
+                 "(appendfsync everysec)");
     }
+    if (facts_.fsync != "no") {
+      return report_unchecked("persistence", "config|get",
+                              "appendfsync, which decides how much of the AOF a crash can lose");
+    }
+
+    add(Severity::warning, "persistence",
+        fmt::format("appendfsync no: a crash of the server's host can lose about the last 30s of "
+                    "the AOF, and {}; run in redis-cli: CONFIG SET appendfsync always, and {}{}",
+                    kEffectOfLoss, persist_setting("appendfsync always"), replica_hint()));
+  }
+
+  void check_persistence() {
+    if (facts_.info.field("aof_enabled") == "1") return check_fsync();
     if (facts_.info.field("aof_enabled").empty()) {
       return add(Severity::warning, "persistence",
                  "unknown: INFO has no aof_enabled; make sure that the server keeps its data in a "
@@ -392,26 +249,16 @@ class ServerChecks {
     const char* setting = "AOF disabled, snapshot setting unknown";
     if (facts_.snapshots) setting = facts_.snapshots->empty() ? "none" : "snapshots only";
 
-    const bool has_long_leases = config_.lock.has_auto_ttl && config_.servers.urls.size() == 1;
-    const Duration ttl = has_long_leases ? core::kMaxAutoTtl : config_.lock.timing.ttl;
     // Warn even with --min-uptime, which protects only a lease, and even without --schedule or the
-    // like, because other jobs may depend on the server's data.
-    const std::string lease =
-        config_.lock.min_uptime >= ttl
-            ? "--min-uptime protects only running jobs"
-            : fmt::format(
-                  "a held lock can also be acquired again, unless all hosts use --min-uptime {}",
-                  printable(ttl));
-
+    // like, because other jobs may depend on the server's data. Do not advise --min-uptime: it
+    // would keep a job from starting after every restart.
     add(Severity::warning, "persistence",
-        fmt::format("{}: after a crash, a job can run again despite --schedule, --once-for, "
-                    "--once-per or --min-hold; {}\n{}",
-                    setting, lease, aof_remedy()));
+        fmt::format("{}: after a crash, {}\n{}", setting, kEffectOfLoss, aof_remedy()));
   }
 
   void check_uptime() {
     const Duration up = Duration::seconds(facts_.info.number("uptime_in_seconds"));
-    if (up >= config_.lock.min_uptime) return;
+    if (up >= Duration::seconds(store::required_uptime(config_.lock.min_uptime))) return;
 
     if (facts_.info.field("uptime_in_seconds").empty()) {
       return add(Severity::warning, "uptime",
@@ -492,17 +339,14 @@ class ServerChecks {
                                          ms(sorted[sorted.size() / 2]), ms(worst), sorted.size());
 
     if (worst * 2 < config_.lock.timing.node_timeout) return add(Severity::good, "distance", text);
-    add(Severity::warning, "distance",
-        fmt::format("{}: near the node timeout of {}; raise --ttl or --node-timeout", text,
-                    format_duration(config_.lock.timing.node_timeout)));
-  }
 
-  void check_certificate() {
-    if (!facts_.certificate_expiry) return;
-    const std::int64_t days = (*facts_.certificate_expiry - now_) / std::chrono::days(1);
-    const std::string text = fmt::format("expires in {} days", days);
-    if (days >= 14) return add(Severity::good, "certificate", text);
-    add(Severity::warning, "certificate", text + ": renew it");
+    // The default timeout adapts to a slow server, so setting the option could only do harm.
+    const bool is_strict = config_.lock.timing.strict_node_timeout;
+    add(Severity::warning, "distance",
+        fmt::format(
+            "{}: near the node timeout of {}; {}", text,
+            format_duration(config_.lock.timing.node_timeout),
+            is_strict ? "remove --node-timeout" : "check the network and the server's load"));
   }
 
   const ServerFacts& facts_;
@@ -518,8 +362,33 @@ bool is_request_failure(std::string_view error) {
          redis::classify_error(error).kind != redis::Failure::Kind::misconfigured;
 }
 
-bool is_required(std::string_view command) {
-  return std::ranges::find(kRequiredCommands, command) != std::end(kRequiredCommands);
+std::string ServerFacts::error_of(const std::string& command) const {
+  const auto failure = failures.find(command);
+  return failure == failures.end() ? "" : failure->second;
+}
+
+std::string command_name(std::string command) {
+  std::ranges::replace(command, '|', ' ');
+  return ascii_upper(command);
+}
+
+std::vector<Finding> check_certificates(const redis::Certificates& certificates, WallTime now) {
+  const auto text_of = [now](const redis::Certificate& one) {
+    if (one.expiry <= now) return one.description + " has expired";
+    const std::int64_t days = (one.expiry - now) / std::chrono::days(1);
+    if (days >= 2) return fmt::format("{} expires in {} days", one.description, days);
+    return one.description + " expires in " + format_duration(to_duration(one.expiry - now));
+  };
+
+  std::vector<Finding> findings;
+  for (const redis::Certificate& one : certificates) {
+    if (one.expiry < now + kRenewalTime)
+      findings.push_back({Severity::warning, "certificate", text_of(one) + ": renew it"});
+  }
+  if (!findings.empty() || certificates.empty()) return findings;
+
+  const auto first = std::ranges::min_element(certificates, {}, &redis::Certificate::expiry);
+  return {{Severity::good, "certificate", text_of(*first)}};
 }
 
 std::vector<Finding> findings_of(const ServerFacts& facts, const config::Config& config,

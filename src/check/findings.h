@@ -11,6 +11,7 @@
 #include "base/wall_time.h"
 #include "config/config.h"
 #include "redis/server_info.h"
+#include "redis/tls.h"
 #include "redis/url.h"
 #include "report/table.h"
 
@@ -27,9 +28,11 @@ struct ServerFacts {
   std::string role;
   /// The snapshot setting from CONFIG GET save; nullopt if that has failed.
   std::optional<std::string> snapshots;
+  /// The setting appendfsync; empty if it could not be read.
+  std::string fsync;
   /// Whether the server stores keys other than locks; nullopt if unknown.
   std::optional<bool> has_other_keys;
-  /// The error for each tested command that failed.
+  /// The error for each tested command that failed, by its name in an ACL, such as `config|get`.
   std::map<std::string, std::string> failures;
   /// The server's error for a script with a run's keys, without and with the history key, or "".
   std::string keys_error;
@@ -38,6 +41,10 @@ struct ServerFacts {
   std::string record_error;
   std::string pause_error;
   std::string archive_error;
+  /// The server's error for a script with the key of an arbitrary other lock, or "".
+  std::string other_lock_error;
+  /// Why a listing could not find all keys, even if SCAN works.
+  std::optional<redis::Failure> listing_failure;
   /// The replies are not those of a Redis server.
   bool not_redis = false;
   /// Whether the commands were tested. In a cluster, only the owner of the scratch key can.
@@ -53,10 +60,16 @@ struct ServerFacts {
   /// The replicas that deny access to the pause key.
   std::vector<std::string> replicas_without_pause;
   std::vector<Duration> round_trips;
-  /// When the server's certificate expires; nullopt without TLS.
-  std::optional<WallTime> certificate_expiry;
+  /// The certificates of the connections to the server and to its replicas.
+  redis::Certificates certificates;
 
   bool in_cluster() const { return url.kind == redis::Url::Kind::cluster; }
+  /// The server's error for the tested `command`; empty if it has succeeded.
+  std::string error_of(const std::string& command) const;
+  /// The errors for the keys of the scratch lock.
+  std::vector<std::string> key_errors() const {
+    return {keys_error, history_error, record_error, pause_error, archive_error};
+  }
 };
 
 struct Finding {
@@ -74,8 +87,11 @@ inline constexpr const char* kIncomplete = "incomplete";
 /// supported commands or the placement of keys. False for an empty string.
 bool is_request_failure(std::string_view error);
 
-/// Whether locking requires this command, given in lower case.
-bool is_required(std::string_view command);
+/// The name of a key of ServerFacts::failures in a message, such as `CONFIG GET`.
+std::string command_name(std::string command);
+
+/// Returns a warning for each certificate that expires soon, or else names the first to expire.
+std::vector<Finding> check_certificates(const redis::Certificates& certificates, WallTime now);
 
 /// Evaluates the `facts` about one server.
 std::vector<Finding> findings_of(const ServerFacts& facts, const config::Config& config,

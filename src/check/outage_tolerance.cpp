@@ -53,8 +53,12 @@ Finding check_failover(const char* setting, bool known, Duration detection,
             estimate + "; the lease outlasts it"};
   }
 
-  std::string remedy = fmt::format("use --ttl {} or lower that setting",
-                                   printable(ttl_that_outlasts(lock.timing, failover)));
+  // In place of `auto`, this TTL could be too short for the --kill-after of a scheduled job.
+  const std::string ttl = printable(ttl_that_outlasts(lock.timing, failover));
+  std::string remedy =
+      lock.has_auto_ttl
+          ? fmt::format("keep 'ttl = auto', and add --ttl {} to each job that gets less", ttl)
+          : fmt::format("use --ttl {}", ttl);
   if (lock.auto_timing && outlasts(*lock.auto_timing, failover)) {
     remedy +=
         fmt::format("; --ttl auto {} each job whose --schedule has an interval of {}m or more",

@@ -12,6 +12,9 @@
 
 #include "base/printable.h"
 #include "base/wall_time.h"
+#include "check/scratch_keys.h"
+#include "client/key_fallbacks.h"
+#include "client/replication_wait.h"
 #include "os/clock.h"
 #include "os/entropy.h"
 #include "os/identity.h"
@@ -23,33 +26,6 @@ namespace {
 
 /// The TTL of the trial's locks. It ignores --ttl, so that they cannot expire during the trial.
 constexpr Duration kTrialTtl = Duration::seconds(600);
-
-/// Continues the checksum from which Redis Cluster derives a hash slot (CRC-16/XMODEM).
-std::uint16_t crc16(std::string_view text, std::uint16_t crc = 0) {
-  constexpr std::uint16_t kPolynomial = 0x1021;
-  for (const char c : text) {
-    crc ^= static_cast<std::uint16_t>(static_cast<unsigned char>(c) << 8);
-    for (int bit = 0; bit < 8; ++bit) {
-      const bool carries = (crc & 0x8000) != 0;
-      crc = static_cast<std::uint16_t>(crc << 1);
-      if (carries) crc ^= kPolynomial;
-    }
-  }
-  return crc;
-}
-
-/// `key` with a random suffix that keeps its hash slot. A hash tag would be simpler, but it changes
-/// the form of the auxiliary keys, on which ACLs and sharding proxies depend.
-LockKey unique_key_beside(const LockKey& key) {
-  constexpr std::uint16_t kSlotMask = 0x3fff;
-  const std::string stem = fmt::format("{} {}-", key.get(), os::random_bits());
-  const int slot = crc16(key.get()) & kSlotMask;
-  const std::uint16_t stem_crc = crc16(stem);
-
-  std::uint32_t number = 0;
-  while ((crc16(std::to_string(number), stem_crc) & kSlotMask) != slot) ++number;
-  return LockKey(stem + std::to_string(number));
-}
 
 /// Whether the server has rejected the script or its keys without executing anything. A real run
 /// then continues without the wait queue; see KeyFallbacks::simplify().
@@ -84,29 +60,19 @@ class KeyRemoval : public client::Pipeline {
   bool has_failed_ = false;
 };
 
-/// Sends the requests of the trial runs, and then deletes their keys, all in one batch. The keys
-/// therefore exist only briefly, and are deleted even if this process dies before the replies.
+/// Sends the requests of the trial runs. Each batch ends by deleting their keys, which therefore
+/// exist only briefly, and are deleted even if this process dies before the replies.
 class Trial : public KeyRemoval {
  public:
-  Trial(const config::Config& config, TrialOptions options, std::size_t index)
-      : options_(std::move(options)),
-        slots_(store::slot_keys(options_.key,
-                                static_cast<std::uint32_t>(config.lock.slot_keys.size()),
+  Trial(const config::Config& config, LockKey key, bool has_record, std::size_t index)
+      : key_(std::move(key)),
+        slots_(store::slot_keys(key_, static_cast<std::uint32_t>(config.lock.slot_keys.size()),
                                 config.servers.urls[index].kind == redis::Url::Kind::cluster)),
+        occurrence_(has_record && slots_.size() == 1 ? "check" : ""),
         reads_info_(config.servers.urls.size() > 1 || config.lock.min_uptime > Duration()) {
-    fail_and_retry("");
-    if (options_.occurrences && slots_.size() == 1) {
-      fail_and_retry("check");
-      const store::LeaseParameters late = new_run("check");
-      expect("skipping a done occurrence", late, acquire(late), core::ReplyCode::finished);
-    }
-
-    if (options_.history != store::HistoryKey::none) {
-      send(store::history_command(options_.key, options_.history),
-           [this](const redis::Reply& reply) { verify_history(reply); });
-    }
-
-    remove(keys);
+    replication_.wait_replicas = config.servers.wait_replicas;
+    replication_.replica_timeout = config.lock.timing.node_timeout;
+    find_usable_keys();
   }
 
   /// The keys that the scripts have declared.
@@ -115,6 +81,46 @@ class Trial : public KeyRemoval {
 
  private:
   static constexpr core::Attempt kAttempt{1};
+
+  /// Repeats an acquire without the optional keys that the server rejects, as a run does.
+  void find_usable_keys() {
+    const store::LeaseParameters run = new_run(occurrence_);
+    execute(run, acquire(run), [this, request = acquire(run)](const redis::Reply& reply) {
+      store::Request simpler = request;
+      if (fallbacks_.simplify(simpler, reply, /*is_last=*/true)) return find_usable_keys();
+      send_runs();
+    });
+    remove(keys);
+  }
+
+  void send_runs() {
+    fail_and_retry("");
+    if (!occurrence_.empty()) {
+      fail_and_retry(occurrence_);
+      const store::LeaseParameters late = new_run(occurrence_);
+      expect("skipping a done occurrence", late, acquire(late), core::ReplyCode::finished);
+    }
+
+    const store::HistoryKey history = fallbacks_.adapt({}).history;
+    if (history != store::HistoryKey::none) {
+      send(store::history_command(key_, history),
+           [this](const redis::Reply& reply) { verify_history(reply); });
+    }
+
+    remove(keys);
+    if (replication_.wait_replicas > 0) await_replicas();
+  }
+
+  void await_replicas() {
+    if (!wait_) wait_.emplace(replication_);
+    send(wait_->next_command(), [this](const redis::Reply& reply) {
+      if (wait_->continues_after(reply)) return await_replicas();
+
+      const std::string reason = wait_->finish({}).outcome.reason;
+      if (finding || reason.empty()) return;
+      finding = {Severity::bad, "replicas", reason + "; see INFO replication in redis-cli"};
+    });
+  }
 
   /// Simulates a run that fails while a second waits and then succeeds. `occurrence` may be empty.
   void fail_and_retry(const std::string& occurrence) {
@@ -136,7 +142,7 @@ class Trial : public KeyRemoval {
 
   store::LeaseParameters new_run(const std::string& occurrence) const {
     store::LeaseParameters run;
-    run.key = options_.key;
+    run.key = key_;
     run.slots = slots_;
     run.run_id = os::random_id();
     run.ttl = kTrialTtl;
@@ -160,12 +166,9 @@ class Trial : public KeyRemoval {
     store::Request request;
     request.kind = kind;
     request.attempt = kAttempt;
-    request.history = options_.history;
-    request.pause = options_.pause;
-    request.archives = options_.archives;
     if (!run.occurrence.empty())
       request.start = core::Start{.run = run.run_id, .attempt = kAttempt};
-    return request;
+    return fallbacks_.adapt(request);
   }
 
   store::Request acquire(const store::LeaseParameters& run) const {
@@ -243,6 +246,9 @@ class Trial : public KeyRemoval {
   }
 
   void verify_history(const redis::Reply& reply) {
+    // Dragonfly accepts a script with a denied history key, and the run is then not recorded.
+    if (redis::is_key_denied(reply.text)) return;
+
     const std::optional<store::History> history = store::parse_history(reply);
     const auto is_recorded = [&history](const auto& result) {
       const auto run = std::ranges::find(history->runs, result.first, &store::HistoryEntry::id);
@@ -275,10 +281,16 @@ class Trial : public KeyRemoval {
     }
   }
 
-  const TrialOptions options_;
+  const LockKey key_;
   const std::vector<LockKey> slots_;
+  /// The ID for the runs with an occurrence; empty if there are none.
+  const std::string occurrence_;
   const bool reads_info_;
   const WallTimeMs started_ = os::wall_now_ms();
+  client::KeyFallbacks fallbacks_;
+  /// Only has the values of --wait-replicas and --node-timeout, for `wait_`.
+  store::LeaseParameters replication_;
+  std::optional<client::ReplicationWait> wait_;
   /// HistoryEntry::id and HistoryEntry::state_name() of each run that has ended.
   std::vector<std::pair<std::string, std::string>> results_;
 };
@@ -286,10 +298,11 @@ class Trial : public KeyRemoval {
 }  // namespace
 
 std::optional<Finding> run_trial(const config::Config& config, client::BatchClient& client,
-                                 const client::ServerResult& master, TrialOptions options) {
-  options.key = unique_key_beside(options.key);
+                                 const client::ServerResult& master, const LockKey& scratch_key,
+                                 bool has_record) {
+  const LockKey key = unique_key_beside(scratch_key);
   const auto trials =
-      client.query_nodes<Trial>(master.server_index, {master.endpoint}, config, options);
+      client.query_nodes<Trial>(master.server_index, {master.endpoint}, config, key, has_record);
   const Trial& trial = trials.front();
 
   std::optional<Finding> finding = trial.finding;
@@ -304,7 +317,7 @@ std::optional<Finding> run_trial(const config::Config& config, client::BatchClie
   if (again.front().has_removed_all()) return finding;
 
   if (!finding) finding = {Severity::bad, kIncomplete, "cannot delete the scratch keys"};
-  finding->text += fmt::format("; delete any keys that contain '{}'", printable(options.key.get()));
+  finding->text += fmt::format("; delete any keys that contain '{}'", printable(key.get()));
   return finding;
 }
 

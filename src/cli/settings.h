@@ -22,7 +22,7 @@ struct Settings : config::Config {
   std::string action_source;  ///< the option that selected `action`
   int slots = 1;
 
-  Duration ttl = core::kDefaultTtl;  ///< unused with LockConfig::has_auto_ttl
+  std::optional<Duration> ttl;  ///< nullopt for the default, and for `auto`
   std::optional<Duration> connect_timeout;
   std::optional<Duration> node_timeout;
   std::optional<Duration> kill_after;

@@ -36,14 +36,17 @@ core::Timing auto_timing(const Settings& settings, Duration interval) {
   return with_options(settings, core::Timing::for_auto_ttl(ttl));
 }
 
-/// The timing of --ttl auto, if it is valid and has a longer TTL than both `ttl` and the default.
+/// The timing of --ttl auto, if it is valid and has a longer TTL than `ttl`. It is never advised
+/// instead of a TTL that the user has chosen, because other jobs may need that one.
 std::optional<core::Timing> advised_timing(const Settings& settings, Duration ttl,
                                            Duration interval) {
+  if (settings.ttl) return std::nullopt;
+
   const bool checks_all_jobs = settings.action == config::Action::check && !settings.schedule;
   const core::Timing advised =
       auto_timing(settings, checks_all_jobs ? Duration::infinite() : interval);
 
-  if (advised.ttl <= std::max(ttl, core::kDefaultTtl)) return std::nullopt;
+  if (advised.ttl <= ttl) return std::nullopt;
   if (core::check(advised) != core::TimingError::none) return std::nullopt;
   return advised;
 }
@@ -111,7 +114,8 @@ void resolve_timing(Settings& settings) {
   if (lock.has_auto_ttl) {
     lock.timing = auto_timing(settings, interval);
   } else {
-    lock.timing = with_options(settings, core::Timing::for_ttl(settings.ttl));
+    const Duration ttl = settings.ttl.value_or(core::kDefaultTtl);
+    lock.timing = with_options(settings, core::Timing::for_ttl(ttl));
   }
   lock.auto_timing = advised_timing(settings, lock.timing.ttl, interval);
 

@@ -7,6 +7,7 @@
 #include <memory>
 #include <utility>
 
+#include "client/master_connection.h"
 #include "core/deadlines.h"
 #include "redis/sentinel.h"
 #include "store/lock_status.h"
@@ -136,7 +137,7 @@ class RoutedQuery {
     if (!failure && !unsent_.empty()) return connect(unsent_.front().route.to);
 
     handler_.server = handler_.endpoint.display();
-    handler_.certificate_expiry = closed->certificate_expiry();
+    handler_.certificates = closed->certificates();
     if (!failure) return;
 
     if (closed->node() != handler_.endpoint) {
@@ -333,9 +334,16 @@ void BatchClient::renew_timeout(Duration timeout) {
   silent_ = SilentNodes(timeout);
 }
 
-void BatchClient::run(Scope scope, const AddHandler& add_handler) {
+std::set<std::size_t> BatchClient::all_servers() const {
+  std::set<std::size_t> indexes;
+  for (std::size_t i = 0; i < servers_.urls.size(); ++i) indexes.insert(i);
+  return indexes;
+}
+
+void BatchClient::run(const std::set<std::size_t>& indexes, Scope scope,
+                      const AddHandler& add_handler) {
   std::list<ServerQueries> all;
-  for (std::size_t i = 0; i < servers_.urls.size(); ++i) {
+  for (const std::size_t i : indexes) {
     all.emplace_back(io_, servers_, timing_, silent_, i, scope, add_handler).start();
   }
 
@@ -358,6 +366,24 @@ void BatchClient::run(std::size_t index, const std::vector<Endpoint>& nodes,
   ServerQueries server(io_, servers_, timing_, silent_, index, Scope::masters, add_handler);
   server.query(nodes);
   while (!server.finished()) loop_.wait_until(TimePoint::never());
+}
+
+std::optional<redis::Failure> BatchClient::try_lease_connection(std::size_t server_index) {
+  const Url& url = servers_.urls[server_index];
+  redis::Router router(url);
+  std::optional<redis::Failure> failure;
+  const auto on_events = [&failure](const redis::Session::Events& events) {
+    if (!failure) failure = events.end;
+  };
+  MasterConnection connection(io_, url, servers_.sentinel, router, timing_.initial_connect_limit(),
+                              servers_.wait_replicas > 0,
+                              {.demand = [] { return MasterConnection::Demand{.new_lock = true}; },
+                               .events = on_events,
+                               .unreachable = [](const redis::Failure&) {}});
+
+  connection.open();
+  while (!connection.is_ready() && !failure) loop_.wait_until(TimePoint::never());
+  return failure;
 }
 
 Query::Batch Pipeline::next(const std::vector<Reply>& replies, Duration took) {

@@ -6,10 +6,10 @@
 #include <functional>
 #include <list>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
-#include "base/wall_time.h"
 #include "client/silent_nodes.h"
 #include "core/timing_limits.h"
 #include "os/event_loop.h"
@@ -30,8 +30,8 @@ struct ServerResult {
   std::string server;
   /// Why the query did not complete.
   std::optional<redis::Failure> failure;
-  /// When the server's certificate expires; nullopt without TLS.
-  std::optional<WallTime> certificate_expiry;
+  /// See TlsSession::certificates(); empty without TLS.
+  redis::Certificates certificates;
 };
 
 /// Whether `failure` may be due to a restart or a failover, so that waiting can help. An error such
@@ -110,8 +110,15 @@ class BatchClient {
   /// must report that.
   template <class Handler, class... Args>
   std::list<Handler> query(Scope scope, const Args&... args) {
+    return query_servers<Handler>(all_servers(), scope, args...);
+  }
+
+  /// Like query(), for the servers with the given indexes.
+  template <class Handler, class... Args>
+  std::list<Handler> query_servers(const std::set<std::size_t>& indexes, Scope scope,
+                                   const Args&... args) {
     std::list<Handler> results;
-    run(scope, [&](std::size_t index) { return &results.emplace_back(args..., index); });
+    run(indexes, scope, [&](std::size_t index) { return &results.emplace_back(args..., index); });
     results.sort(
         [](const Handler& a, const Handler& b) { return a.server_index < b.server_index; });
     return results;
@@ -127,8 +134,13 @@ class BatchClient {
     return results;
   }
 
+  /// Connects to a server exactly as a run does for a new lock, with the checks of that run, and
+  /// disconnects again. Returns the failure that the run would report.
+  std::optional<redis::Failure> try_lease_connection(std::size_t server_index);
+
  private:
-  void run(Scope scope, const AddHandler& add_handler);
+  std::set<std::size_t> all_servers() const;
+  void run(const std::set<std::size_t>& indexes, Scope scope, const AddHandler& add_handler);
   void run(std::size_t index, const std::vector<redis::Endpoint>& nodes,
            const AddHandler& add_handler);
 

@@ -96,7 +96,8 @@ struct LockConfig {
   core::Timing timing;
   /// Whether --ttl is `auto`.
   bool has_auto_ttl = false;
-  /// The timing that --ttl auto gives this run, if its TTL exceeds that of `timing`; for advice.
+  /// For advice: the timing that --ttl auto gives this run, if no duration was given for --ttl, and
+  /// its TTL exceeds that of `timing`.
   /// With --check but no --schedule, it is the timing of a job with the longest automatic TTL.
   std::optional<core::Timing> auto_timing;
   /// Servers started less than this ago do not vote for a new lock.

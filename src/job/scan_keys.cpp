@@ -105,7 +105,7 @@ void KeyScan::detect_cluster() {
 void KeyScan::check_only_master() {
   send({"CLUSTER", "SLOTS"}, [this](const redis::Reply& reply) {
     if (redis::parse_masters(reply, endpoint).size() == 1) return check_hash_slots(reply);
-    error = redis::failed(
+    error = redis::missing_slots(
         "only the locks on this Redis Cluster node are listed; to list all, use "
         "redis+cluster://HOST:PORT (rediss+cluster with TLS)");
   });
@@ -128,7 +128,7 @@ void KeyScan::check_hash_slots(const redis::Reply& reply) {
   }
 
   if (missing <= 0) return;
-  error = redis::failed(
+  error = redis::missing_slots(
       fmt::format("no master serves {} of the {} hash slots; see redis-cli --cluster check",
                   missing, kHashSlots));
 }

@@ -77,6 +77,8 @@ class KeyScan : public client::Pipeline {
   virtual void on_key(const std::string& key) = 0;
   /// Makes the scan end with an error if it needs more than this many SCAN calls.
   void limit_scans(std::size_t calls) { max_scans_ = calls; }
+  /// Sends no SCAN, so that `error` only tells whether a scan could find all keys.
+  void skip_scan() { finished_ = true; }
   /// Ends the scan with an error.
   void abort(redis::Failure reason);
 

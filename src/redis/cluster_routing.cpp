@@ -63,6 +63,14 @@ std::vector<Endpoint> parse_nodes(const Reply& reply, const Endpoint& from, std:
   return nodes;
 }
 
+/// The first slot range in a CLUSTER SLOTS reply whose master is `from`; nullptr if there is none.
+const Reply* find_own_range(const Reply& reply, const Endpoint& from) {
+  for (const Reply& range : reply.elements) {
+    if (range.elements.size() >= 3 && parse_node(range.elements[2], from) == from) return &range;
+  }
+  return nullptr;
+}
+
 /// Parses HOST:PORT, where HOST may contain colons. Returns nullopt if there is no valid port.
 std::optional<Endpoint> parse_host_port(std::string_view address, const Endpoint& from) {
   const std::size_t colon = address.rfind(':');
@@ -151,6 +159,20 @@ std::vector<Endpoint> parse_migration_targets(const Reply& nodes, const Reply& s
 
 std::vector<Endpoint> parse_masters(const Reply& reply, const Endpoint& from) {
   return parse_nodes(reply, from, 1);
+}
+
+std::vector<Endpoint> parse_replicas(const Reply& reply, const Endpoint& from) {
+  const Reply* const range = find_own_range(reply, from);
+  if (range == nullptr) return {};
+
+  std::vector<Endpoint> nodes = parse_nodes({.elements = {*range}}, from, kMaxNodes);
+  std::erase(nodes, from);
+  return nodes;
+}
+
+std::optional<std::int64_t> parse_own_slot(const Reply& reply, const Endpoint& from) {
+  const Reply* const range = find_own_range(reply, from);
+  return range == nullptr ? std::nullopt : std::optional(range->elements[0].integer);
 }
 
 std::deque<Endpoint> Router::in_order() const {

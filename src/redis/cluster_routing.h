@@ -37,6 +37,10 @@ std::vector<Endpoint> parse_migration_targets(const Reply& nodes, const Reply& s
                                               const Endpoint& from);
 /// Returns the masters in a CLUSTER SLOTS reply, or an empty list for any other reply.
 std::vector<Endpoint> parse_masters(const Reply& reply, const Endpoint& from);
+/// Returns the replicas of `from` in its CLUSTER SLOTS reply, which omits failed and new ones.
+std::vector<Endpoint> parse_replicas(const Reply& reply, const Endpoint& from);
+/// One of the hash slots that `from` owns according to its CLUSTER SLOTS reply, if it has any.
+std::optional<std::int64_t> parse_own_slot(const Reply& reply, const Endpoint& from);
 
 inline constexpr const char* kTooManyRedirects =
     "too many redirects: the cluster nodes disagree about the owner of the hash slot";

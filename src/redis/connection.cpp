@@ -182,6 +182,8 @@ void Connection::on_ready(os::Readiness readiness) {
   } else {
     if (readiness.readable) read();
     if (readiness.writable) flush();
+    // A server that has closed the connection may have given the reason in its last reply.
+    if (write_failure_) read();
     check_error();
   }
 
@@ -236,9 +238,10 @@ void Connection::on_reply(Reply reply) {
 
 /// Sets `events_.error` after a hiredis error, or a failed TLS handshake, which bypasses hiredis.
 void Connection::check_error(bool handshake_failed) {
-  if ((context_->err == 0 && !handshake_failed) || events_.error) return;
+  if ((context_->err == 0 && !handshake_failed && !write_failure_) || events_.error) return;
 
   if (tls_) events_.error = tls_->failure(has_replied_);
+  if (!events_.error) events_.error = write_failure_;
   if (events_.error) return;
 
   if (handshake_failed) {
@@ -282,9 +285,16 @@ void Connection::flush() {
   if (failed_ || context_ == nullptr || in_handshake_) return;
 
   int done = 1;
-  // After a failed write, watch the socket anyway, so that on_ready() reports the error.
-  if (tls_ && context_->err == 0) TlsSession::clear_errors();
-  const bool broken = context_->err != 0 || redisBufferWrite(context_.get(), &done) != REDIS_OK;
+  if (context_->err == 0 && !write_failure_) {
+    if (tls_) TlsSession::clear_errors();
+    if (redisBufferWrite(context_.get(), &done) != REDIS_OK) {
+      write_failure_ = transient(error_text(context_->errstr));
+      context_->err = 0;  // hiredis does not read after an error
+    }
+  }
+
+  // After an error, watch the socket anyway, so that on_ready() reports it.
+  const bool broken = context_->err != 0 || write_failure_;
   loop_.set_interest(fd_, {.readable = true, .writable = broken || done == 0});
 }
 

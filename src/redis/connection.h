@@ -12,7 +12,6 @@
 
 #include "base/result.h"
 #include "base/unique_fd.h"
-#include "base/wall_time.h"
 #include "os/event_loop.h"
 #include "redis/endpoint.h"
 #include "redis/errors.h"
@@ -51,10 +50,8 @@ class Connection {
   /// Whether the server has accepted the socket, even if the connection has failed since.
   bool was_established() const { return context_ != nullptr; }
   bool in_handshake() const { return in_handshake_; }
-  /// When the server's certificate expires; nullopt without TLS.
-  std::optional<WallTime> certificate_expiry() const {
-    return tls_ ? tls_->certificate_expiry() : std::nullopt;
-  }
+  /// See TlsSession::certificates(); empty without TLS.
+  Certificates certificates() const { return tls_ ? tls_->certificates() : Certificates(); }
   /// Writes queued commands without blocking; the event loop writes the rest.
   void flush();
 
@@ -83,6 +80,8 @@ class Connection {
   std::size_t pending_replies_ = 0;
   /// Set after a connection error, when the event loop has stopped watching the socket.
   bool failed_ = false;
+  /// Why a write has failed. It is reported after the replies that have arrived before.
+  std::optional<Failure> write_failure_;
   Events events_;
 };
 

@@ -78,12 +78,14 @@ constexpr std::array kErrors = {
     ErrorRow{"NOAUTH", Match::start, Kind::refused, Cause::unauthenticated, kPasswordRemedy},
     ErrorRow{"WRONGPASS", Match::start, Kind::refused, Cause::unauthenticated},
     ErrorRow{"NOPERM", Match::start, Kind::refused, Cause::denied_by_acl},
-    ErrorRow{"DENIED", Match::start, Kind::refused, Cause::other, kProtectedRemedy},
-    transient_row("ERR max number of clients"),
+    ErrorRow{"DENIED", Match::start, Kind::refused, Cause::closing, kProtectedRemedy},
+    transient_row("ERR max number of clients", Match::start, Cause::closing),
+    // Envoy's reply to AUTH if it cannot reach the service that verifies the credentials.
+    transient_row("ERR external authentication failed"),
     // Before AUTH, a server closes the connection on a command with more than ten arguments.
-    ErrorRow{"unauthenticated multibulk length", Match::phrase, Kind::refused, Cause::other,
+    ErrorRow{"unauthenticated multibulk length", Match::phrase, Kind::refused, Cause::closing,
              kPasswordRemedy},
-    ErrorRow{"unauthenticated bulk length", Match::phrase, Kind::refused, Cause::other,
+    ErrorRow{"unauthenticated bulk length", Match::phrase, Kind::refused, Cause::closing,
              kPasswordRemedy},
     transient_row("while the cluster is down", Match::phrase),
     // "Can't execute" means that UNSUBSCRIBE was rejected and the connection is still subscribed.
@@ -196,6 +198,10 @@ Failure invalid_key(std::string reason) {
   return {.kind = Kind::failed, .reason = std::move(reason), .cause = Cause::invalid_key};
 }
 
+Failure missing_slots(std::string reason) {
+  return {.kind = Kind::failed, .reason = std::move(reason), .cause = Cause::missing_slots};
+}
+
 Failure misconfigured(std::string reason) {
   return {Kind::misconfigured, std::move(reason)};
 }
@@ -270,6 +276,10 @@ bool requires_authentication(std::string_view error) {
   return cause_of(error) == Cause::unauthenticated;
 }
 
+bool rejects_connection(std::string_view error) {
+  return requires_authentication(error) || cause_of(error) == Cause::closing;
+}
+
 bool is_cross_slot(std::string_view error) {
   return cause_of(error) == Cause::cross_slot;
 }
@@ -288,7 +298,12 @@ bool is_unspecified_denial(std::string_view error) {
 
 bool is_key_denied(std::string_view error) {
   if (is_unspecified_denial(error)) return true;
-  return error.starts_with("NOPERM") && error.find(" key") != std::string_view::npos;
+  return error.starts_with("NOPERM") && denies_access_to(error, " key");
+}
+
+bool denies_access_to(std::string_view error, std::string_view noun) {
+  // An error that names the user also has what was denied in quotes. Both can contain any word.
+  return error.substr(error.rfind('\'') + 1).find(noun) != std::string_view::npos;
 }
 
 std::string_view role_name(const Reply& role) {

@@ -38,11 +38,13 @@ struct Failure {
     other,
     unauthenticated,   ///< see requires_authentication()
     denied_by_acl,     ///< see is_denied_by_acl()
+    closing,           ///< the server closes the connection after this error
     cross_slot,        ///< see is_cross_slot()
     script_rejected,   ///< see is_script_rejected()
     unknown_command,   ///< the server does not have the command
     stale_connection,  ///< only a new connection can succeed, possibly to another node
     invalid_key,       ///< see invalid_key()
+    missing_slots,     ///< see missing_slots()
   };
 
   Kind kind = Kind::no_reply;
@@ -65,6 +67,8 @@ Failure failed(std::string reason);
 Failure misconfigured(std::string reason);
 /// Like failed(), for a key that a working server has read, but whose type or content is wrong.
 Failure invalid_key(std::string reason);
+/// Like failed(), for a listing that cannot reach all hash slots of a cluster.
+Failure missing_slots(std::string reason);
 /// refused() and no_reply() return a Failure of that kind, with `reason` escaped and truncated.
 Failure refused(std::string_view reason);
 Failure no_reply(std::string_view reason);
@@ -119,8 +123,12 @@ bool is_unspecified_denial(std::string_view error);
 /// Whether `error` says that the ACL denies a key of the request, or is Dragonfly's ACL error,
 /// which may mean that. Redis has then executed nothing; Dragonfly ran up to the denied command.
 bool is_key_denied(std::string_view error);
+/// Whether the ACL error `error` is about a `noun`, which is " key" or " channel".
+bool denies_access_to(std::string_view error, std::string_view noun);
 /// Whether `error` says that the connection is not, or no longer, authenticated.
 bool requires_authentication(std::string_view error);
+/// Whether `error` says that the server accepts no command on this connection.
+bool rejects_connection(std::string_view error);
 /// Whether `error` says that the request's keys are in different hash slots, so nothing has run.
 bool is_cross_slot(std::string_view error);
 /// Whether `error` is WRONGTYPE: a key has a type that the command does not accept.

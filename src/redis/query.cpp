@@ -36,7 +36,7 @@ std::string Query::pending() const {
 
 void Query::on_events(const Session::Events& events) {
   if (events.ready) {
-    certificate_ends_ = session_->certificate_expiry();
+    certificates_ = session_->certificates();
     if (batch_.empty()) {
       next_batch({});
     } else {
@@ -46,19 +46,22 @@ void Query::on_events(const Session::Events& events) {
 
   for (const Reply& reply : events.replies) {
     if (!session_) return;
+    if (!rejection_ && reply.kind == Reply::Kind::error && rejects_connection(reply.text))
+      rejection_ = classify_unexpected(reply);
     replies_.push_back(reply);
     if (replies_.size() < batch_.size()) continue;
 
     const std::vector<Reply> replies = std::exchange(replies_, {});
     if (session_->can_authenticate() && requires_authentication(reply.text)) {
       alarm_.set(TimePoint::never());
+      rejection_.reset();
       session_->authenticate();
     } else {
       next_batch(replies);
     }
   }
 
-  if (events.end && session_) end(events.end);
+  if (events.end && session_) end(rejection_ ? rejection_ : events.end);
 }
 
 void Query::next_batch(const std::vector<Reply>& replies) {

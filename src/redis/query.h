@@ -9,7 +9,6 @@
 #include <vector>
 
 #include "base/time.h"
-#include "base/wall_time.h"
 #include "os/event_loop.h"
 #include "redis/endpoint.h"
 #include "redis/reply.h"
@@ -39,8 +38,8 @@ class Query {
   /// How long the current step has lasted or, in `done`, the last one.
   Duration waited() const { return os::EventLoop::now() - step_started_; }
   const Endpoint& node() const { return node_; }
-  /// When the server's certificate expires; nullopt without TLS.
-  std::optional<WallTime> certificate_expiry() const { return certificate_ends_; }
+  /// See TlsSession::certificates(); empty without TLS.
+  const Certificates& certificates() const { return certificates_; }
 
  private:
   void on_events(const Session::Events& events);
@@ -61,8 +60,10 @@ class Query {
   /// The current batch, which is waiting for its replies.
   Batch batch_;
   std::vector<Reply> replies_;
+  /// The first reply that has rejected the connection. It explains why the server then closes it.
+  std::optional<Failure> rejection_;
   std::optional<Failure> failure_;
-  std::optional<WallTime> certificate_ends_;
+  Certificates certificates_;
 };
 
 }  // namespace redlock::redis

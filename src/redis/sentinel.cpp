@@ -86,6 +86,17 @@ std::string master_field(const Reply& state, std::string_view name) {
   return {};
 }
 
+std::vector<Endpoint> promotable_replicas(const Reply& replicas) {
+  std::vector<Endpoint> endpoints;
+  for (const Reply& replica : replicas.elements) {
+    const bool is_excluded = in_comma_list("s_down", master_field(replica, "flags")) ||
+                             master_field(replica, "slave-priority") == "0";
+    const auto port = parse_port(master_field(replica, "port"));
+    if (port && !is_excluded) endpoints.push_back({master_field(replica, "ip"), *port});
+  }
+  return endpoints;
+}
+
 Sentinels::Sentinels(const IoContext& io, const Url& url, SentinelCredentials credentials,
                      Done done)
     : io_(io),

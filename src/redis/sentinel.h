@@ -36,6 +36,8 @@ Command master_address_request(const Url& url);
 Command master_state_request(const Url& url);
 /// One field of the reply to master_state_request(); empty if it is missing or after an error.
 std::string master_field(const Reply& state, std::string_view name);
+/// The replicas in a reply to SENTINEL REPLICAS that a failover can promote.
+std::vector<Endpoint> promotable_replicas(const Reply& replicas);
 
 class Sentinels {
  public:

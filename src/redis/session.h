@@ -11,7 +11,6 @@
 #include <vector>
 
 #include "base/time.h"
-#include "base/wall_time.h"
 #include "os/event_loop.h"
 #include "redis/connection.h"
 #include "redis/dns_and_password_lookups.h"
@@ -94,9 +93,9 @@ class Session {
   void flush() { connection_->flush(); }
 
   const Endpoint& endpoint() const { return endpoint_; }
-  /// fd() and certificate_expiry() require a ready session.
+  /// fd() and certificates() require a ready session.
   int fd() const { return connection_->fd(); }
-  std::optional<WallTime> certificate_expiry() const { return connection_->certificate_expiry(); }
+  Certificates certificates() const { return connection_->certificates(); }
 
  private:
   enum class State {

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <cstdlib>
 #include <cstring>
@@ -47,17 +48,25 @@ std::string openssl_error_text(unsigned long error) {
 }
 
 /// Loads the file or pipe `path` with `load`, an OpenSSL call that takes a file name and returns 1
-/// on success. The error message begins with `what`.
+/// on success. The error message begins with `what`, and ends with `remedy` if the content is
+/// wrong.
 template <class Load>
-std::optional<Error> load_pem(std::string_view what, const std::string& path, Load load) {
+std::optional<Error> load_pem(std::string_view what, const std::string& path,
+                              std::string_view remedy, Load load) {
   ::ERR_clear_error();
   const Result<LibraryFile> file = prepare_library_file(path);
   if (file.ok() && load(file.value().name.c_str()) == 1) return std::nullopt;
 
-  const std::string reason =
-      file.ok() ? openssl_error_text(::ERR_peek_error()) : file.error().message;
+  const unsigned long error = ::ERR_peek_error();
+  std::string reason = file.ok() ? openssl_error_text(error) : file.error().message;
+  if (file.ok() && !ERR_SYSTEM_ERROR(error)) reason.append("; ").append(remedy);
   return Error{fmt::format("{} {} cannot be used: {}", what, printable(path), reason)};
 }
+
+constexpr std::string_view kCertificateRemedy =
+    "it must be in PEM format; convert DER with: openssl x509 -inform DER -in FILE -out FILE.pem";
+constexpr std::string_view kKeyRemedy =
+    "the key must be in PEM format, match --cert and have no passphrase";
 
 // Common CA locations, because a static build also runs where OpenSSL's built-in paths are wrong.
 constexpr const char* kHashedDirectory = "/etc/ssl/certs";
@@ -80,7 +89,8 @@ std::vector<std::string> hash_links(const std::vector<std::string>& directories)
 }
 
 /// Verifies the chain of `handshake` against `store`, on a copy, because a context is single-use.
-/// After a failure, the error depth of `handshake` is the position of the rejected certificate.
+/// `handshake` gets the verified chain or, as its error depth, the position of the rejected
+/// certificate.
 int verify_chain(X509_STORE* store, X509_STORE_CTX* handshake) {
   const OpenSslPtr<X509_STORE_CTX> copy(::X509_STORE_CTX_new());
   if (!copy) return X509_V_ERR_OUT_OF_MEM;
@@ -93,7 +103,11 @@ int verify_chain(X509_STORE* store, X509_STORE_CTX* handshake) {
     return X509_V_ERR_OUT_OF_MEM;
   }
 
-  if (::X509_verify_cert(copy.get()) == 1) return X509_V_OK;
+  if (::X509_verify_cert(copy.get()) == 1) {
+    ::X509_STORE_CTX_set0_verified_chain(handshake, ::X509_STORE_CTX_get1_chain(copy.get()));
+    return X509_V_OK;
+  }
+
   ::X509_STORE_CTX_set_error_depth(handshake, ::X509_STORE_CTX_get_error_depth(copy.get()));
   const int error = ::X509_STORE_CTX_get_error(copy.get());
   return error == X509_V_OK ? X509_V_ERR_UNSPECIFIED : error;
@@ -102,6 +116,20 @@ int verify_chain(X509_STORE* store, X509_STORE_CTX* handshake) {
 bool matches_name(X509* certificate, const std::string& name) {
   if (is_numeric(name)) return ::X509_check_ip_asc(certificate, name.c_str(), 0) == 1;
   return ::X509_check_host(certificate, name.data(), name.size(), 0, nullptr) == 1;
+}
+
+/// Does nothing if `certificate` is nullptr.
+void add_certificate(Certificates& all, std::string description, const X509* certificate) {
+  std::tm expiry{};
+  if (certificate != nullptr && ::ASN1_TIME_to_tm(::X509_get0_notAfter(certificate), &expiry) == 1)
+    all.push_back({std::move(description), from_unix(::timegm(&expiry))});
+}
+
+void add_ca(Certificates& all, const char* owner, const X509* certificate) {
+  std::array<char, 256> subject{};
+  ::X509_NAME_oneline(::X509_get_subject_name(certificate), subject.data(), subject.size());
+  add_certificate(all, fmt::format("{} CA certificate '{}'", owner, printable(subject.data())),
+                  certificate);
 }
 
 /// Whether the server's alert is about the client certificate (RFC 8446, section 6.2).
@@ -225,7 +253,7 @@ std::optional<Error> TrustStore::load(const std::string& bundle) {
   if (!store) return Error{"out of memory"};
 
   if (!bundle.empty()) {
-    auto error = load_pem("the CA file", bundle, [&store](const char* name) {
+    auto error = load_pem("the CA file", bundle, kCertificateRemedy, [&store](const char* name) {
       return ::X509_STORE_load_file(store.get(), name);
     });
     if (error) return error;
@@ -315,14 +343,20 @@ TlsSession::Step TlsSession::handshake() {
   }
 }
 
-std::optional<WallTime> TlsSession::certificate_expiry() const {
-  const X509* const certificate = ::SSL_get0_peer_certificate(ssl_);
-  std::tm expiry{};
-  if (certificate == nullptr ||
-      ::ASN1_TIME_to_tm(::X509_get0_notAfter(certificate), &expiry) != 1) {
-    return std::nullopt;
-  }
-  return from_unix(::timegm(&expiry));
+Certificates TlsSession::certificates() const {
+  Certificates all;
+  add_certificate(all, "the server certificate", ::SSL_get0_peer_certificate(ssl_));
+  // The verified chain begins with the server's own certificate.
+  const STACK_OF(X509)* const chain = ::SSL_get0_verified_chain(ssl_);
+  for (int i = 1; i < sk_X509_num(chain); ++i) add_ca(all, "the server's", sk_X509_value(chain, i));
+  if (!is_certificate_requested_) return all;
+
+  add_certificate(all, "the client certificate", ::SSL_get_certificate(ssl_));
+  STACK_OF(X509)* issuers = nullptr;
+  SSL_get0_chain_certs(ssl_, static_cast<void*>(&issuers));
+  for (int i = 0; i < sk_X509_num(issuers); ++i)
+    add_ca(all, "the client's", sk_X509_value(issuers, i));
+  return all;
 }
 
 std::optional<Failure> TlsSession::failure(bool has_replied) const {
@@ -352,7 +386,9 @@ std::optional<Failure> TlsSession::failure(bool has_replied) const {
   const unsigned long error = ::ERR_peek_last_error();
   const int reason = error == 0 || ERR_SYSTEM_ERROR(error) ? 0 : ERR_GET_REASON(error);
 
-  if (lacks_certificate_ && !has_replied) {
+  const bool lacks_certificate =
+      is_certificate_requested_ && ::SSL_get_certificate(ssl_) == nullptr;
+  if (lacks_certificate && !has_replied) {
     // TLS 1.2 has no specific alert for a missing certificate.
     if (is_certificate_alert(reason) || reason == SSL_R_SSLV3_ALERT_HANDSHAKE_FAILURE)
       return refused("the server requires a client certificate; see --cert");
@@ -395,26 +431,26 @@ std::optional<Error> Tls::update_context() {
     ::SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION);
   }
   ::SSL_CTX_set_cert_verify_callback(context, TlsSession::on_server_certificate, nullptr);
-  ::SSL_CTX_set_client_cert_cb(context, [](SSL* ssl, X509**, EVP_PKEY**) {
-    TlsSession::from(ssl).lacks_certificate_ = true;
-    return 0;
-  });
+  const auto on_certificate_request = [](SSL* ssl, void*) {
+    TlsSession::from(ssl).is_certificate_requested_ = true;
+    return 1;
+  };
+  ::SSL_CTX_set_cert_cb(context, on_certificate_request, nullptr);
   // A killed server sends no close_notify; report that as a closed connection, not a TLS error.
   ::SSL_CTX_set_options(context, SSL_OP_NO_RENEGOTIATION | SSL_OP_IGNORE_UNEXPECTED_EOF);
   // Never prompt for a passphrase: most runs are unattended.
   ::SSL_CTX_set_default_passwd_cb(context, [](char*, int, int, void*) { return -1; });
 
   if (!options_.certificate.empty()) {
-    auto error = load_pem("--cert:", options_.certificate, [context](const char* name) {
-      return ::SSL_CTX_use_certificate_chain_file(context, name);
-    });
+    auto error =
+        load_pem("--cert:", options_.certificate, kCertificateRemedy, [context](const char* name) {
+          return ::SSL_CTX_use_certificate_chain_file(context, name);
+        });
     if (error) return error;
 
-    error = load_pem("--key:", options_.key, [context](const char* name) {
+    error = load_pem("--key:", options_.key, kKeyRemedy, [context](const char* name) {
       return ::SSL_CTX_use_PrivateKey_file(context, name, SSL_FILETYPE_PEM);
     });
-    if (error && ::access(options_.key.c_str(), R_OK) == 0)
-      error->message += "; the key must match --cert and have no passphrase";
     if (error) return error;
   }
 

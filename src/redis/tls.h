@@ -29,6 +29,14 @@ struct TlsOptions {
   bool insecure = false;    ///< do not verify the server certificate
 };
 
+/// A certificate whose expiry would make new connections fail.
+struct Certificate {
+  /// Which one it is, as in "the client certificate"; printable.
+  std::string description;
+  WallTime expiry;
+};
+using Certificates = std::vector<Certificate>;
+
 class TrustStore;
 
 /// The TLS state of one connection. It performs the handshake; hiredis does the I/O afterwards.
@@ -46,8 +54,9 @@ class TlsSession {
   /// Attaches the session to `context`. Returns false if the handshake fails immediately.
   bool begin(redisContext& context);
   Step handshake();
-  /// When the server's certificate expires; nullopt if it has none.
-  std::optional<WallTime> certificate_expiry() const;
+  /// After the handshake: the server's certificate, the CAs that have verified it and, if the
+  /// server has requested them, the certificates in --cert.
+  Certificates certificates() const;
   /// Whether decrypted data is buffered, which poll(2) does not report.
   bool has_pending_data() const;
   /// Call before each read and write, because all connections share OpenSSL's error queue.
@@ -66,8 +75,8 @@ class TlsSession {
   ssl_st* const ssl_;
   TrustStore& trust_;
   const std::vector<std::string> names_;
-  /// The server requested a client certificate, and none is configured.
-  bool lacks_certificate_ = false;
+  /// The server has requested a client certificate.
+  bool is_certificate_requested_ = false;
   /// Verification has failed at the certificate of a CA, not at the server's own.
   bool is_ca_rejected_ = false;
 };

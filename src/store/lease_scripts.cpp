@@ -76,9 +76,8 @@ struct ScriptValues {
     return std::to_string(to_unix_ms(lease.began_at(request.attempt)));
   }
   std::string min_uptime() const {
-    const std::int64_t ms = lease.min_uptime.ms();
-    // Rounds up and adds 1 s, because the uptime that Redis reports may be up to 1 s too large.
-    if (ms > 0 && !heals()) return std::to_string((ms + 999) / 1000 + 1);
+    const std::int64_t seconds = required_uptime(lease.min_uptime);
+    if (seconds > 0 && !heals()) return std::to_string(seconds);
     return lease.multiple_servers ? "0" : "";
   }
   std::string pause_check() const {
@@ -420,6 +419,12 @@ ParsedReply parse_queue(const Reply& reply) {
 }
 
 }  // namespace
+
+std::int64_t required_uptime(Duration min_uptime) {
+  // Rounds up and adds 1 s, because the uptime that Redis reports may be up to 1 s too large.
+  const std::int64_t ms = min_uptime.ms();
+  return ms > 0 ? (ms + 999) / 1000 + 1 : 0;
+}
 
 Command script_command(const LeaseParameters& lease, const Request& request) {
   const ScriptValues values{lease, request};

@@ -84,6 +84,9 @@ struct Request : core::Request {
   bool reads_pause() const { return checks_pause && pause == PauseCheck::read; }
 };
 
+/// The uptime in seconds that a server must report to vote despite `min_uptime`; 0 for any.
+std::int64_t required_uptime(Duration min_uptime);
+
 redis::Command script_command(const LeaseParameters& lease, const Request& request);
 /// The Pub/Sub channel on which this run receives wait queue notifications.
 std::string waiter_channel(const LeaseParameters& lease);

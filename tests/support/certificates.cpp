@@ -29,13 +29,18 @@ Certificates::Certificates() {
   sign("server", "DNS:localhost,IP:127.0.0.1");
 }
 
-void Certificates::sign(const std::string& name, const std::string& names) const {
+void Certificates::renew_ca(int days) const {
+  openssl(directory_.path(), {"x509", "-in", "ca.crt", "-key", "ca.key", "-days",
+                              std::to_string(days), "-out", "ca.crt"});
+}
+
+void Certificates::sign(const std::string& name, const std::string& names, int days) const {
   directory_.write(name + ".ext", "subjectAltName=" + names);
   openssl(directory_.path(),
           request({"-subj", "/CN=" + name, "-keyout", name + ".key", "-out", name + ".csr"}));
-  openssl(directory_.path(),
-          {"x509", "-req", "-in", name + ".csr", "-CA", "ca.crt", "-CAkey", "ca.key",
-           "-CAcreateserial", "-days", "30", "-extfile", name + ".ext", "-out", name + ".crt"});
+  openssl(directory_.path(), {"x509", "-req", "-in", name + ".csr", "-CA", "ca.crt", "-CAkey",
+                              "ca.key", "-CAcreateserial", "-days", std::to_string(days),
+                              "-extfile", name + ".ext", "-out", name + ".crt"});
 }
 
 std::vector<std::string> Certificates::server_arguments(std::uint16_t port, const std::string& name,

@@ -15,7 +15,9 @@ class Certificates {
 
   /// Issues a certificate for `names` (such as "DNS:localhost,IP:127.0.0.1") and writes `name`.crt
   /// and `name`.key, replacing existing files.
-  void sign(const std::string& name, const std::string& names) const;
+  void sign(const std::string& name, const std::string& names, int days = 30) const;
+  /// Replaces the CA certificate by one with the same key that is valid for `days`.
+  void renew_ca(int days) const;
   std::string file(const std::string& name) const { return directory_.file(name); }
   /// Path of the CA certificate.
   std::string ca_certificate() const { return file("ca.crt"); }

@@ -4,6 +4,7 @@
 
 local LOCK_KEY = KEYS[1]
 local FENCE_KEY = KEYS[2]
+-- Optional, because a run can do without it.
 local QUEUE_KEY = KEYS[3]
 local CHANNEL = ARGV[1]
 
@@ -25,13 +26,15 @@ end
 try('pttl', LOCK_KEY)
 try('pexpire', LOCK_KEY, TTL_MS)
 
-try('zadd', QUEUE_KEY, 1, 'x')
-try('zrange', QUEUE_KEY, 0, 0)
-try('zrank', QUEUE_KEY, 'x')
-try('zrem', QUEUE_KEY, 'x')
+if QUEUE_KEY then
+  try('zadd', QUEUE_KEY, 1, 'x')
+  try('zrange', QUEUE_KEY, 0, 0)
+  try('zrank', QUEUE_KEY, 'x')
+  try('zrem', QUEUE_KEY, 'x')
+  redis.pcall('del', QUEUE_KEY)
+end
 try('publish', CHANNEL, '')
 
 try('del', LOCK_KEY)
 redis.pcall('del', FENCE_KEY)
-redis.pcall('del', QUEUE_KEY)
 return report

@@ -271,7 +271,8 @@ TEST_CASE("the ACL commands that --check prints can be copied as lines, and let 
   // The keys can be tested only when the commands are allowed.
   for (const char* const last_rule : {"+del", "~{lock:*"}) {
     const std::string output = check(url).out;
-    const std::size_t begin = output.find("ACL SETUSER");
+    // The last command is for the keys of all locks, if there is a choice.
+    const std::size_t begin = output.find("ACL SETUSER", output.find("instead:") + 1);
     REQUIRE_MESSAGE(begin != std::string::npos, output);
     const std::string line = output.substr(begin, output.find('\n', begin) - begin);
     CHECK_MESSAGE(contains(line, last_rule), line);
@@ -320,7 +321,7 @@ TEST_CASE("--check inspects the master and each Sentinel, and counts the replica
   group.sentinel(1).kill9();
   const ProcessResult minority = check(group.url(), {"--json"});
   CHECK_EXIT(minority, exit_with(78));
-  CHECK(contains(minority.out, "1 of 3 Sentinels"));
+  CHECK(contains(minority.out, "requires a majority of the Sentinels"));
 }
 
 TEST_CASE("--check reports a replica whose fast clock would expire locks early after a failover") {
@@ -418,9 +419,8 @@ TEST_CASE("--check --json covers all masters of a cluster") {
     for (const auto& finding : server["findings"]) CHECK(finding["grade"] != "FAIL");
   }
   CHECK(contains(check(cluster.url(), {"--slots", "2"}).out, "OK    scripts"));
-  RedisServer& owner = cluster.owner("lock:redlock-run --check");
   for (std::size_t i = 0; i < 3; ++i) {
-    CHECK((cluster.node(i).calls("zadd") > 0) == (&cluster.node(i) == &owner));
+    CHECK(cluster.node(i).calls("zadd") > 0);
     CHECK(cluster.node(i).keys().empty());
   }
 }

@@ -7,6 +7,7 @@
 
 #include "e2e/once_job.h"
 #include "e2e/recipes_zone.h"
+#include "support/process.h"
 #include "support/proxy.h"
 #include "support/sentinel_group.h"
 #include "support/test_size.h"
@@ -66,6 +67,7 @@ TEST_CASE("jobs survive outages that last longer than the default TTL") {
   const NightlyJob ending(rebooting.url("", "/1"),
                           {"--ttl", "auto", "--attempts", "3", "-w", "2h"});
   const NightlyJob nesting(rebooting.url("", "/2"));
+  const NightlyJob signalled(rebooting.url("", "/4"));
   const NightlyJob with_default(rebooting.url("", "/3"), {});
   const NightlyJob partitioned(network.url());
   const NightlyJob failing_over(group.url(), {"--ttl", "auto", "--wait-replicas", "1"});
@@ -80,6 +82,7 @@ TEST_CASE("jobs survive outages that last longer than the default TTL") {
   nesting_run.run_until([&] { return exists(joined); });
   Run partitioned_run = partitioned.hold();
   Run failover_run = failing_over.hold();
+  Run signalled_run = signalled.hold();
   Run default_run = with_default.hold();
   REQUIRE(wait_until(
       [&] { return group.server(1).exists(kJobKey) && group.server(2).exists(kJobKey); }));
@@ -89,11 +92,18 @@ TEST_CASE("jobs survive outages that last longer than the default TTL") {
   old_master.kill9();
   const auto default_expiry = std::chrono::steady_clock::now() + std::chrono::seconds(31);
   ending.job.finish();
+  const pid_t command = signalled_run.command();
+  signalled.job.finish();
+  REQUIRE(wait_until([command] { return !is_running(command); }));
+  sleep_for(milliseconds(1000));
+  signalled_run.signal(SIGTERM);
   CHECK_EXIT(default_run.wait(milliseconds(60'000)), exit_with(122));
   CHECK(contains(default_run.err(), "with --ttl auto, this job survives an outage of 4m40s"));
   sleep_for(
       std::chrono::duration_cast<milliseconds>(default_expiry - std::chrono::steady_clock::now()));
   CHECK_SAFETY(healthy.exists(kJobKey));
+  CHECK_EXIT(signalled_run.wait(), exit_with(0));
+  CHECK(contains(signalled_run.err(), "cannot record the success"));
   rebooting.restart();
   network.pass();
   REQUIRE(wait_until([&] { return &group.master() != &old_master; }));
@@ -144,9 +154,8 @@ TEST_CASE("--check shows the tolerated outage, and recommends auto unless it is 
   CHECK(contains(plain, "up to 4m40s, add 'ttl = auto'"));
   const std::string automatic = check({"--ttl", "auto"});
   CHECK(contains(automatic, "one with --schedule up to 4m40s"));
-  CHECK(contains(automatic, "--min-uptime 300s"));
   CHECK_FALSE(contains(automatic, "add 'ttl = auto'"));
-  CHECK_FALSE(contains(check({"--ttl", "10m"}), "auto"));
+  CHECK_FALSE(contains(check({"--ttl", "70s"}), "auto"));
   CHECK(contains(check({"--ttl", "auto", "--schedule", "*/2 * * * *"}), "survives 42.8s"));
 }
 

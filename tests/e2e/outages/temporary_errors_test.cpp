@@ -83,6 +83,16 @@ TEST_CASE("an unknown error that lasts keeps its exit status") {
   }
 }
 
+TEST_CASE("a run waits for the service that verifies the credentials for Envoy") {
+  FailingService service("AUTH", "ERR external authentication failed");
+  const OnceJob job({"-r", service.url()});
+  Run run = job.launch({"-q"}).start();
+  run.run_until([&] { return service.connections() > 1; });
+  service.recover();
+  CHECK_EXIT(run.wait(), exit_with(0));
+  CHECK(run.err() == "");
+}
+
 TEST_CASE("a known error about the credentials is not retried") {
   const FailingService service("AUTH", "ERR Invalid password");
   CHECK_EXIT(OnceJob({"-r", service.url()}).launch({"-w", "inf"}).run(), exit_with(77));

@@ -158,8 +158,8 @@ TEST_CASE("a wrong master name or server type exits 78 with a specific message")
   CHECK(contains(name.err, "unknown master name 'other'"));
   const ProcessResult check =
       redlock({"-r", url.substr(0, url.rfind('/')) + "/other", "--check", "--json"}).run();
-  CHECK(contains(check.out, "0 of 3 Sentinels report a master"));
-  CHECK(!contains(check.out, "remove them"));
+  CHECK_EXIT(check, exit_with(78));
+  CHECK(contains(check.out, "unknown master name 'other'"));
   const ProcessResult port =
       job("redis+sentinel://" + group.server(0).name() + "/locks", {}, {}).run();
   CHECK_EXIT(port, exit_with(78));
@@ -238,8 +238,10 @@ TEST_CASE("--check suggests a TTL that outlasts a Sentinel failover") {
   };
   CHECK(contains(check("30s"), "33.0s (down-after-milliseconds), which can stop a running job"));
   CHECK(contains(check("65s"), "use --ttl 70s"));
-  CHECK(contains(check("30s"),
+  CHECK(contains(redlock({"-r", group.url(), "--check", "--json"}).run().out,
                  "--ttl auto would protect each job whose --schedule has an interval of 2m"));
+  CHECK_FALSE(contains(check("65s"), "auto"));
+  CHECK(contains(check("auto"), "keep 'ttl = auto', and add --ttl 70s to each job"));
   CHECK(contains(check("auto"), "--ttl auto already protects"));
   CHECK(contains(check("70s"), "the lease outlasts it"));
 }
@@ -260,6 +262,12 @@ TEST_CASE("--check warns of a replica on which the user or a permission is missi
   CHECK(!warns());
   group.server(1).command({"ACL", "SETUSER", "cron", "-pexpire"});
   CHECK(warns());
+
+  // A replica with this priority is never promoted.
+  group.server(1).command({"CONFIG", "SET", "replica-priority", "0"});
+  for (std::size_t i = 0; i < 3; ++i)
+    group.sentinel(i).command({"SENTINEL", "RESET", SentinelGroup::kName});
+  CHECK(wait_until([&] { return !warns(); }));
 }
 
 }  // namespace

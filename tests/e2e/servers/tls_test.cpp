@@ -156,6 +156,11 @@ TEST_CASE("unusable files are reported before connecting") {
   certificates.sign("other", "DNS:other");
   const std::string url = "rediss://127.0.0.1:1";
   const std::string certificate = certificates.file("client.crt");
+  const std::string der = certificates.file("ca.der");
+  CHECK_EXIT(Launch({"openssl", "x509", "-outform", "DER", "-out", der})
+                 .stdin_text(read_file(certificates.ca_certificate()))
+                 .run(),
+             exit_with(0));
   struct Row {
     std::vector<std::string> options;
     int code;
@@ -168,7 +173,10 @@ TEST_CASE("unusable files are reported before connecting") {
       {{"--cacertdir", "/no/such"}, 78, "/no/such cannot be used: No such file or directory\n"},
       {{"--cert", "/no/such", "--key", certificate}, 78, "--cert"},
       {{"--cert", certificate, "--key", "/no/such"}, 78, "No such file or directory\n"},
-      {{"--cert", certificate, "--key", certificates.file("other.key")}, 78, "must match --cert"},
+      {{"--cert", certificate, "--key", certificates.file("other.key")}, 78, "match --cert"},
+      {{"--cacert", der}, 78, "must be in PEM format"},
+      {{"--cert", der, "--key", certificates.file("client.key")}, 78, "must be in PEM format"},
+      {{"--cert", certificate, "--key", der}, 78, "must be in PEM format"},
       {{"--cert", certificate}, 64, "--cert and --key must be used together"},
   };
   for (const Row& row : rows) {
@@ -176,6 +184,13 @@ TEST_CASE("unusable files are reported before connecting") {
     CHECK_EXIT(result, exit_with(row.code));
     CHECK_MESSAGE(contains(result.err, row.message), result.err);
   }
+
+  // The conversion that the message advises.
+  const std::string advice = run(url, {"--cacert", der}).err;
+  const std::string command = replace_all(advice.substr(advice.find("openssl ")), "FILE", der);
+  CHECK_EXIT(Launch({"sh", "-c", command}).run(), exit_with(0));
+  CHECK(read_file(der + ".pem") == read_file(certificates.ca_certificate()));
+
   const ProcessResult plain =
       run("redis://127.0.0.1:1", {"--cacert", certificates.ca_certificate()});
   CHECK_EXIT(plain, exit_with(64));

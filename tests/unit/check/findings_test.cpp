@@ -30,6 +30,7 @@ ServerFacts good_server() {
   facts.info = info(
       "# Server\r\nredis_version:7.0.15\r\nuptime_in_seconds:90000\r\nmaxmemory:0\r\n"
       "maxmemory_policy:noeviction\r\naof_enabled:1\r\nconnected_slaves:1\r\n");
+  facts.fsync = "always";
   facts.role = "master";
   facts.ahead = Duration::milliseconds(-20);
   facts.round_trips = {Duration::milliseconds(2), Duration::milliseconds(1)};
@@ -54,8 +55,7 @@ TEST_CASE("a correctly configured server has no warnings and a one-line summary"
 }
 
 TEST_CASE("each fault produces exactly one finding") {
-  const std::string missing =
-      "rights: missing permissions; run this in redis-cli on every node:\n  ACL SETUSER default ";
+  const std::string missing = "); run this in redis-cli on every node:\n  ACL SETUSER default ";
   struct Row {
     std::string name;
     void (*inject_fault)(ServerFacts&);
@@ -67,20 +67,27 @@ TEST_CASE("each fault produces exactly one finding") {
            Row{"full", [](ServerFacts& f) { f.failures["set"] = "OOM command not allowed"; },
                "locks: cannot be acquired now: OOM"},
            Row{"rights", [](ServerFacts& f) { f.failures["del"] = "NOPERM this user"; },
-               missing + "+del\n"},
+               "rights: missing permissions (NOPERM this user" + missing + "+del\n"},
            Row{"keys",
                [](ServerFacts& f) {
                  f.failures["get"] = f.failures["set"] = "NOPERM No permissions to access a key";
                },
-               missing + "~lock:* ~{lock:*\n"},
+               "rights: missing permissions (NOPERM No permissions to access a key" + missing +
+                   "~lock:* ~{lock:*\n"},
            Row{"channels",
                [](ServerFacts& f) {
                  f.failures["subscribe"] = "NOPERM No permissions to access a channel";
                },
                "rights: without &{lock:*: waiters poll"},
            Row{"certificate",
-               [](ServerFacts& f) { f.certificate_expiry = kNow + Seconds(259'200); },
-               "certificate: expires in 3 days"},
+               [](ServerFacts& f) {
+                 f.certificates = {{"one", kNow + Seconds(259'200)},
+                                   {"two", kNow + Seconds(9'000'000)}};
+               },
+               "certificate: one expires in 3 days"},
+           Row{"fsync", [](ServerFacts& f) { f.fsync = "no"; }, "persistence: appendfsync no"},
+           Row{"unknown fsync", [](ServerFacts& f) { f.fsync = ""; },
+               "persistence: CONFIG GET is not supported: cannot check appendfsync"},
            Row{"clock", [](ServerFacts& f) { f.ahead = Duration::seconds(-90); },
                "clock: 1m30s behind this host: harmless for locks, but a run with --schedule "
                "reports an offset above 60s"},
@@ -101,11 +108,9 @@ TEST_CASE("missing persistence is a warning even if --min-uptime covers the ttl"
   ServerFacts facts = good_server();
   facts.info = info("uptime_in_seconds:90000\nmaxmemory_policy:noeviction\naof_enabled:0\n");
   REQUIRE(faults(facts).size() == 1);
-  CHECK(faults(facts)[0].find("--min-uptime 30s") != std::string::npos);
   config::Config with_min_uptime = default_config();
   with_min_uptime.lock.min_uptime = with_min_uptime.lock.timing.ttl;
   REQUIRE(faults(facts, with_min_uptime).size() == 1);
-  CHECK(faults(facts, with_min_uptime)[0].find("held lock") == std::string::npos);
   for (const config::Config& config : {default_config(), with_min_uptime})
     CHECK(faults(facts, config)[0].find("can run again despite --schedule") != std::string::npos);
   facts.info = info("uptime_in_seconds:3\nmaxmemory_policy:noeviction\naof_enabled:0\n");

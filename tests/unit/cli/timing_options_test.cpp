@@ -75,14 +75,14 @@ TEST_CASE("explicit timeouts must fit into the TTL that auto selects") {
   CHECK(usage_error({"--ttl", "auto", "-k", "1m", "job", "true"}).code == config::kExitConfig);
 }
 
-TEST_CASE("auto is recommended only where it gives a longer TTL that works") {
+TEST_CASE("auto is recommended only instead of the default, and only for a longer TTL that works") {
   CHECK(lock_of({"--schedule", "@daily"}).auto_timing);
-  CHECK(lock_of({"--schedule", "@daily", "--ttl", "1m"}).auto_timing);
   for (const Words& args : {Words{},
                             {"--ttl", "3s"},
                             {"--schedule", "* * * * *"},
                             {"--schedule", "@daily", "--ttl", "auto"},
-                            {"--schedule", "@daily", "--ttl", "5m"},
+                            {"--schedule", "@daily", "--ttl", "30s"},
+                            {"--schedule", "@daily", "--ttl", "70s"},
                             {"--schedule", "@daily", "--ttl", "2m", "--node-timeout", "15s"},
                             {"--schedule", "@daily", "-r", "redis://a", "-r", "redis://b"}}) {
     CHECK_FALSE(lock_of(args).auto_timing);

@@ -1,0 +1,295 @@
+#include "check/permissions.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "base/printable.h"
+#include "base/text.h"
+#include "redis/errors.h"
+#include "report/format.h"
+#include "store/keys.h"
+
+namespace redlock::check {
+namespace {
+
+constexpr std::string_view kRequiredCommands[] = {"eval",    "get", "set", "pttl",
+                                                  "pexpire", "del", "wait"};
+
+/// Optional permissions, and the effect of missing them.
+struct OptionalPermission {
+  const char* commands;
+  const char* effect;
+};
+constexpr OptionalPermission kOptionalPermissions[] = {
+    {"scan", "the monitor, other listings and patterns fail"},
+    {"zadd zrange zrank zrem publish subscribe unsubscribe",
+     "waiters poll instead of being notified"},
+    {"role",
+     "a lagging replica cannot be distinguished from a master that lost the key, and the replicas "
+     "are not checked"},
+    {"info", "--min-uptime and the detection of duplicate servers do not work"},
+    {"time", "a run with --schedule cannot check its clock"},
+    {"cluster|slots",
+     "the monitor and other listings fail, there is no fallback if the nodes in the URL fail, and "
+     "the other masters are not checked"},
+    {"cluster|nodes asking readwrite", "runs and listings cannot follow a slot migration"},
+};
+
+/// Matches the names of the locks that --check and --remind use.
+constexpr std::string_view kOwnNames = "redlock-run?--*";
+
+/// The ACL pattern for the lock keys whose names match `names`. An ACL pattern cannot contain a
+/// space, and redis-cli would interpret a quote, so `?` stands for such bytes of the prefix.
+LockKey lock_pattern(const std::string& prefix, std::string_view names) {
+  std::string pattern = store::escape_pattern(prefix);
+  const auto is_special = [](char c) { return c <= ' ' || c > '~' || c == '"' || c == '\''; };
+  std::ranges::replace_if(pattern, is_special, '?');
+  return LockKey(pattern.append(names));
+}
+
+/// The start of the auxiliary keys and channels of `locks`: `{LOCKS}`, or `LOCKS` with a hash tag.
+std::string auxiliary_stem(const LockKey& locks) {
+  const std::string key = store::fence_key(locks);
+  return key.substr(0, key.rfind(':'));
+}
+
+std::string channel_rule(const LockKey& locks) {
+  return (auxiliary_stem(locks) == locks.get() ? "&" : "&{") + locks.get();
+}
+
+/// Redis rejects a pattern after `~*`.
+std::string key_rules(const LockKey& locks) {
+  const bool is_enough = locks.get() == "*" || auxiliary_stem(locks) == locks.get();
+  return "~" + locks.get() + (is_enough ? "" : " ~{" + locks.get());
+}
+
+class PermissionChecks {
+ public:
+  PermissionChecks(const ServerFacts& facts, const config::Config& config)
+      : facts_(facts),
+        config_(config),
+        is_restricted_(redis::is_key_denied(facts.other_lock_error) &&
+                       !redis::is_unspecified_denial(facts.other_lock_error)),
+        locks_(lock_pattern(config.lock.prefix, is_restricted_ ? kOwnNames : "*")) {}
+
+  std::vector<Finding> all() {
+    if (is_restricted_ && redis::is_key_denied(facts_.error_of("eval"))) {
+      report_denied_scratch_lock();
+      return std::move(findings_);
+    }
+
+    const bool has_required = facts_.tried && check_required();
+    const bool has_optional = check_optional();
+    if (has_required && has_optional) report_sufficient();
+    if (!facts_.failures.contains("eval")) check_keys();
+    return std::move(findings_);
+  }
+
+ private:
+  void add(Severity severity, std::string category, std::string text) {
+    findings_.push_back({severity, std::move(category), std::move(text)});
+  }
+
+  /// The command has a line of its own, which is not wrapped, because its first part would also be
+  /// a valid command.
+  std::string acl_command(const std::string& rules) const {
+    const std::string& user = facts_.url.user;
+    return fmt::format("\n  ACL SETUSER {} {}\n", user.empty() ? "default" : printable(user),
+                       rules);
+  }
+
+  /// The advice to give `rules` to the user.
+  std::string acl_remedy(const std::string& rules) const {
+    return "run this in redis-cli on every node:" + acl_command(rules) + kSaveAcl;
+  }
+
+  /// No server tells a user which locks its ACL allows, so runs may or may not work.
+  void report_denied_scratch_lock() {
+    const LockKey all_locks = lock_pattern(config_.lock.prefix, "*");
+    add(Severity::bad, kIncomplete,
+        fmt::format("the ACL denies the temporary locks of --check ({}). If it allows only certain "
+                    "locks on purpose, run this in redis-cli on every node:{}If it should allow "
+                    "all locks with this prefix, run this instead:{}{}",
+                    redis::server_error_text(facts_.error_of("eval")),
+                    acl_command(key_rules(locks_) + " " + channel_rule(locks_)),
+                    acl_command(key_rules(all_locks)), kSaveAcl));
+  }
+
+  /// Adds the ACL SETUSER rules that fix this error of `command`. They omit permissions that the
+  /// user is known to have, because Redis rejects a pattern that a wider one covers.
+  void add_rules(std::string& rules, const std::string& command, const std::string& error) const {
+    const auto add_rule = [&rules](const std::string& rule) {
+      if (rules.find(" " + rule) == std::string::npos) rules += " " + rule;
+    };
+
+    if (redis::is_unspecified_denial(error)) {
+      // Dragonfly does not say what was denied, so guess keys or channels from the command.
+      if (command == "get" || command == "zadd") add_rule(key_rules(locks_));
+      if (command == "publish") add_rule(channel_rule(locks_));
+    } else if (redis::denies_access_to(error, " channel")) {
+      return add_rule(channel_rule(locks_));
+    } else if (redis::denies_access_to(error, " key")) {
+      return add_rule(key_rules(locks_));
+    }
+
+    // If EVAL is denied, suggest all required commands, because none of them could be tested.
+    add_rule(command == "eval" ? "+eval +get +set +pttl +pexpire +del" : "+" + command);
+  }
+
+  /// Returns whether all commands that locking requires have succeeded.
+  bool check_required() {
+    std::string missing;
+    std::string denial;
+    for (const std::string_view name : kRequiredCommands) {
+      const std::string command(name);
+      const std::string error = facts_.error_of(command);
+      if (error.empty()) continue;
+
+      const std::string reason = redis::classify_error(error).reason;
+      if (redis::is_script_rejected(error)) {
+        add(Severity::warning, "scripts",
+            "--slots does not work on this server, and waiters poll: " + reason);
+        return false;
+      }
+      if (!redis::is_denied_by_acl(error)) {
+        add(Severity::bad, "locks", "cannot be acquired now: " + reason);
+        return false;
+      }
+
+      if (denial.empty()) denial = reason;
+      add_rules(missing, command, error);
+    }
+
+    if (missing.empty()) return true;
+    add(Severity::bad, "rights",
+        fmt::format("missing permissions ({}); {}", denial, acl_remedy(missing.substr(1))));
+    return false;
+  }
+
+  /// Warns of the optional commands that are denied or unsupported. Returns whether all succeeded.
+  bool check_optional() {
+    bool succeeded = true;
+    std::string effects;
+    std::string all_missing;
+    for (const OptionalPermission& permission : kOptionalPermissions) {
+      std::string missing;
+      std::vector<std::string> unsupported;
+      for (const std::string_view name : split_words(permission.commands, " ")) {
+        const std::string command(name);
+        const std::string error = facts_.error_of(command);
+        if (error.empty()) continue;
+
+        succeeded = false;
+        if (redis::is_denied_by_acl(error)) {
+          add_rules(missing, command, error);
+        } else if (!is_request_failure(error)) {
+          unsupported.push_back(command_name(command));
+        }
+      }
+
+      if (!unsupported.empty()) {
+        add(Severity::warning, "rights",
+            fmt::format("the server does not support {}: {}", report::comma_separated(unsupported),
+                        permission.effect));
+      } else if (!missing.empty()) {
+        effects += fmt::format("without{}: {}\n", missing, permission.effect);
+        all_missing += missing;
+      }
+    }
+
+    if (!effects.empty()) {
+      add(Severity::warning, "rights",
+          effects + "To grant these permissions, " + acl_remedy(all_missing.substr(1)));
+    }
+    return succeeded;
+  }
+
+  void report_sufficient() {
+    const std::vector<std::string> key_errors = facts_.key_errors();
+    if (redis::is_key_denied(facts_.record_error) || is_request_failure(facts_.other_lock_error) ||
+        std::ranges::any_of(key_errors, is_request_failure))
+      return;
+
+    if (is_restricted_) {
+      return add(Severity::good, "rights",
+                 "sufficient for the locks that the ACL allows; for any other lock, a run or a "
+                 "listing gets NOPERM");
+    }
+    const bool complete = facts_.unusable_replicas.empty() && facts_.unchecked_replicas.empty() &&
+                          facts_.replicas_without_pause.empty() &&
+                          std::ranges::none_of(key_errors, redis::is_key_denied);
+    add(Severity::good, "rights", complete ? "complete" : "sufficient on this node");
+  }
+
+  /// The reason for `error` and, if the ACL has caused it, the advice to add `rules`.
+  std::string key_problem(const std::string& error, const std::string& rules) const {
+    const std::string reason = redis::classify_error(error).reason;
+    if (!redis::is_denied_by_acl(error)) return reason;
+    return reason + "; to allow it, " + acl_remedy(rules);
+  }
+
+  void check_keys() {
+    if (std::ranges::any_of(facts_.key_errors(), is_request_failure)) return;
+    if (!facts_.keys_error.empty())
+      return add(Severity::bad, "keys", key_problem(facts_.keys_error, key_rules(locks_)));
+
+    const std::string stem = "~" + auxiliary_stem(locks_);
+    if (!facts_.history_error.empty()) {
+      add(Severity::warning, "history",
+          "runs are not recorded, so they cannot be monitored: " +
+              key_problem(facts_.history_error, stem + ":history*"));
+    }
+
+    if (!facts_.record_error.empty()) {
+      add(config_.lock.occurrence.exists() ? Severity::bad : Severity::warning, "occurrences",
+          "--schedule, --once-for and --remind cannot access their record: " +
+              key_problem(facts_.record_error, "~" + store::occurrence_key(locks_)));
+    } else if (!facts_.archive_error.empty()) {
+      add(Severity::warning, "occurrences",
+          "only the last 128 IDs of a job stay done, because its archives cannot be used: " +
+              key_problem(facts_.archive_error, stem + ":archive/*"));
+    }
+
+    check_pause_key();
+  }
+
+  void check_pause_key() {
+    const std::string effect = "--pause and --resume fail, and runs can start during a pause";
+    const std::string rule = "~" + store::pause_key(locks_);
+
+    if (!facts_.pause_error.empty())
+      add(Severity::warning, "pause", effect + ": " + key_problem(facts_.pause_error, rule));
+    for (const std::string& replica : facts_.replicas_without_pause) {
+      add(Severity::warning, "pause",
+          fmt::format("replica {} denies access to the pause key: after a failover to it, {}; to "
+                      "allow it, {}",
+                      replica, effect, acl_remedy(rule)));
+    }
+  }
+
+  static constexpr const char* kSaveAcl =
+      "Save it with CONFIG REWRITE or ACL SAVE, and repeat --check";
+
+  const ServerFacts& facts_;
+  const config::Config& config_;
+  /// The ACL allows only some of the locks with this prefix, if any.
+  const bool is_restricted_;
+  /// The locks for which the advice allows keys. It must not lift a restriction.
+  const LockKey locks_;
+  std::vector<Finding> findings_;
+};
+
+}  // namespace
+
+bool is_required(std::string_view command) {
+  return std::ranges::find(kRequiredCommands, command) != std::end(kRequiredCommands);
+}
+
+std::vector<Finding> check_permissions(const ServerFacts& facts, const config::Config& config) {
+  return PermissionChecks(facts, config).all();
+}
+
+}  // namespace redlock::check
