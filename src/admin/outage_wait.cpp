@@ -5,15 +5,37 @@
 #include <thread>
 
 #include "os/clock.h"
+#include "store/history.h"
+#include "store/keys.h"
 
 namespace redlock::admin {
 namespace {
 
 /// A longer outage is reported even if --connect-timeout is longer, so that checks do not pile up.
 constexpr Duration kMaxOutageWait = Duration::seconds(300);
-/// The delay between two tries grows with the outage, because each may scan all other servers.
+/// The delay between two tries grows with the outage, to spare a server that has just returned.
 constexpr Duration kMinRetryDelay = Duration::seconds(1);
 constexpr Duration kMaxRetryDelay = Duration::seconds(15);
+
+/// Reads one key, in the same way as the keys of a job, to find out whether a node has returned.
+class Poll : public client::Pipeline {
+ public:
+  Poll(const LockKey& key, std::size_t /*index*/) : Pipeline(Routing::follow) {
+    send(store::history_command(key, store::HistoryKey::standard),
+         [this](const redis::Reply& reply) {
+           if (reply.kind == redis::Reply::Kind::error) failure = redis::classify_unexpected(reply);
+         });
+  }
+};
+
+/// The indexes of the servers whose problem is an outage.
+std::set<std::size_t> missing_servers(const job::Problems& problems) {
+  std::set<std::size_t> missing;
+  for (const job::Problem& problem : problems) {
+    if (client::is_outage(problem.failure)) missing.insert(problem.server_index);
+  }
+  return missing;
+}
 
 }  // namespace
 
@@ -26,13 +48,31 @@ OutageWait::OutageWait(const config::Config& config, client::BatchClient& client
 }
 
 bool OutageWait::before_reading_again(const job::Problems& problems) {
-  job::Problems outages = problems;
-  std::erase_if(outages, [](const job::Problem& one) { return !client::is_outage(one.failure); });
-  const bool is_enough = config_.inspect.waits_for_all
-                             ? outages.empty()
-                             : job::has_quorum(outages, config_.servers.urls.size());
-  if (is_enough) return false;
-  return sleep();
+  std::set<std::size_t> missing = missing_servers(problems);
+  if (can_do_without(missing) || !sleep()) return false;
+
+  // At the deadline, the jobs are read again in any case, because the first reading is outdated.
+  while (os::boot_now() < deadline_) {
+    missing = poll(missing);
+    if (can_do_without(missing) || !sleep()) break;
+  }
+  return true;
+}
+
+bool OutageWait::can_do_without(const std::set<std::size_t>& missing) const {
+  if (config_.inspect.waits_for_all) return missing.empty();
+  return missing.size() < job::blocking_count(config_.servers.urls.size());
+}
+
+/// Returns those of the `missing` servers that are still missing. In a cluster, a listing needs
+/// every master, and a single job only its own.
+std::set<std::size_t> OutageWait::poll(const std::set<std::size_t>& missing) {
+  const config::LockConfig& lock = config_.lock;
+  const bool is_listing = lock.name.get().empty();
+  const LockKey key =
+      is_listing ? LockKey(lock.prefix + std::string(store::kScratchName)) : lock.key;
+  const client::Scope scope = is_listing ? client::Scope::masters : client::Scope::one;
+  return missing_servers(job::problems_of(client_.query_servers<Poll>(missing, scope, key)));
 }
 
 bool OutageWait::before_voting_again(const std::vector<client::NoticeVote>& votes) {

@@ -2,6 +2,8 @@
 // causes no mail. The check repeats the step that has failed; all steps share one deadline.
 #pragma once
 
+#include <cstddef>
+#include <set>
 #include <vector>
 
 #include "client/batch_client.h"
@@ -18,11 +20,14 @@ class OutageWait {
   /// Starts the time, and sets the timeout of `client`. Both arguments must outlive this object.
   OutageWait(const config::Config& config, client::BatchClient& client);
 
-  /// These return false if the result of the step is final. Otherwise they sleep and return true.
+  /// These return false if the result of the step is final. Otherwise they wait and return true.
+  /// Before a reading, which can take megabytes, only the missing servers are polled meanwhile.
   bool before_reading_again(const job::Problems& problems);
   bool before_voting_again(const std::vector<client::NoticeVote>& votes);
 
  private:
+  bool can_do_without(const std::set<std::size_t>& missing) const;
+  std::set<std::size_t> poll(const std::set<std::size_t>& missing);
   bool sleep();
   void set_timeout(Duration remaining);
 

@@ -83,12 +83,13 @@ std::vector<NoticeVote> vote_on_notices(BatchClient& client, const Requests& req
     std::vector<std::optional<store::Reporter>> replies;
     for (const NoticeUpdate& update : updates) {
       const NoticeReply& reply = update.replies[i];
-      if (reply.reporter || !failing.contains(update.server_index))
-        replies.push_back(reply.reporter);
+      const bool is_failing = failing.contains(update.server_index);
+      if (reply.reporter || !is_failing) replies.push_back(reply.reporter);
+
       const std::optional<redis::Failure>& failure = reply.error ? reply.error : update.failure;
       if (!failure) continue;
       votes[i].errors[update.server_index] = update.server + ": " + failure->reason;
-      if (is_outage(*failure)) votes[i].has_outage = true;
+      if (!is_failing && is_outage(*failure)) votes[i].has_outage = true;
     }
 
     const auto failures =

@@ -17,7 +17,7 @@ struct NoticeVote {
   bool is_reporter = true;
   /// "SERVER: REASON" for each server that has failed to store the notice, by its index.
   std::map<std::size_t, std::string> errors = {};
-  /// One of the `errors` may be due to a restart or a failover; see is_outage().
+  /// One of the `errors` is new, and may be due to a restart or a failover; see is_outage().
   bool has_outage = false;
   /// False if no server has stored the notice, or if a quorum has failed to.
   bool is_stored = false;

@@ -12,8 +12,10 @@
 
 #include "e2e/virtual_time.h"
 #include "support/cluster.h"
+#include "support/fake_redis.h"
 #include "support/fault_proxy.h"
 #include "support/phrases.h"
+#include "support/proxy.h"
 #include "support/quorum.h"
 #include "support/sentinel_group.h"
 #include "support/test_size.h"
@@ -124,6 +126,21 @@ TEST_CASE("a check does not wait for an error that a restart does not explain") 
   CHECK(contains(redlock(quorum, kCheck + timeout("5m")).run().err, kStillQuorum));
 }
 
+TEST_CASE("a waiting check polls only the missing server, and reads the jobs once more") {
+  Quorum quorum(3);
+  install(quorum.arguments());
+  const FakeRedis loading([](const FakeRedis::Command&) {
+    return FakeResponse{resp::error("LOADING Redis is loading the dataset in memory")};
+  });
+  quorum.set_url(1, loading.url());
+  quorum[0].reset_counters();
+
+  const ProcessResult result = redlock(quorum, kCheck + timeout("3s")).run();
+  CHECK_EXIT(result, exit_with(0));
+  CHECK(contains(result.err, kStillQuorum));
+  CHECK(quorum[0].calls("scan") <= 2);
+}
+
 TEST_CASE("a check that has waited prints each job once") {
   Quorum quorum(3, persistent);
   install(quorum.arguments());
@@ -218,11 +235,14 @@ TEST_CASE("a check waits for each master of a cluster") {
 TEST_CASE("a check waits for one server of three that hangs for longer than one try") {
   Quorum quorum(3);
   install(quorum.arguments());
-  quorum[1].pause();
-  quorum[0].reset_counters();
+  Proxy network(quorum[1].port());
+  quorum.set_url(1, network.url());
+  network.drop_replies();
+  quorum[1].reset_counters();
   Run check = redlock(quorum, kCheck + timeout("5m")).start();
-  REQUIRE(wait_until([&] { return quorum[0].calls("scan") > 1; }));
-  quorum[1].resume();
+  // The reading stops at its first request, so a script is part of the next try.
+  REQUIRE(wait_until([&] { return quorum[1].script_calls() > 0; }));
+  network.pass();
   check_no_mail(check.wait());
 }
 
