@@ -40,6 +40,7 @@ TEST_CASE("runs with an outage end as in the released versions, except as intend
   for (const Scenario& scenario : generate_outages(
            differential_seed(), full_or_quick<std::size_t>(OutageGenerator::kCycle, 60)))
     open.push_back({scenario});
+  for (const Scenario& scenario : OutageGenerator::rejections()) open.push_back({scenario});
 
   for (int execution = 0; execution < kExecutions && !open.empty(); ++execution) {
     std::vector<Scenario> scenarios;
@@ -94,6 +95,21 @@ TEST_CASE("generated outages reveal the three regressions of 1.2.0 against 1.1.0
   CHECK(reported.contains("--on-error run waits until it is too late"));
   CHECK(reported.contains("--connect-timeout inf does not retry"));
   CHECK(reported.contains("a run without --wait keeps waiting after the servers have returned"));
+}
+
+TEST_CASE("generated rejections reveal that the monitor of 1.3.0 waits if it lacks the password") {
+  SKIP_UNLESS(has_released());
+  const Verdict verdict(k130);
+  const std::vector<Scenario> scenarios = OutageGenerator::rejections();
+  const std::vector<Results> results = execute_outages(scenarios, {k120, k130});
+
+  std::string reported;
+  for (std::size_t i = 0; i < scenarios.size(); ++i) {
+    const std::string difference = verdict.unintended(scenarios[i], results[i]);
+    if (!difference.empty()) reported += describe(scenarios[i]) + difference;
+  }
+  for (const char* part : {"without the password", "--remind", "before: at once", "after waiting"})
+    CHECK_MESSAGE(contains(reported, part), reported);
 }
 
 }  // namespace

@@ -17,13 +17,15 @@
 namespace redlock::test {
 
 /// The position of a release in releases.txt, or `current` for the program under test. A release
-/// has an enumerator only if a test refers to it: these are the first with each stored format.
+/// has an enumerator only if a test refers to it: these are the first with a stored format or a
+/// feature.
 enum class Version : int {
   format1,
   format2,
   format3,
   format4,
   format4_extended,
+  auto_ttl,
   current = INT_MAX
 };
 

@@ -22,7 +22,7 @@ class Generator {
   explicit Generator(std::uint64_t seed) : random_(seed) {}
 
   Scenario next() {
-    oldest_ = pick({k010, k010b, k100, k100, k100, k110, k120});
+    oldest_ = pick({k010, k010b, k100, k100, k100, k110, k120, k130});
     Scenario scenario{.oldest = oldest_, .servers = servers()};
     const std::string name = chance(35) ? pick(kWildcardNames) : pick(kPlainNames);
     const bool has_holder = scenario.servers == Servers::one && chance(12);
@@ -65,6 +65,7 @@ class Generator {
 
   inline static const std::vector<Option> kRunOptions{
       {"--ttl", {"40", "1m", "1h30m", "45000ms", "60.5", "1d"}},
+      {"--ttl", {"auto"}, k130},
       {"--slots", {"1", "2", "3"}},
       {"--min-hold", {"0", "2h"}},
       {"--once-per", {"10h", "1d"}},

@@ -151,18 +151,38 @@ inline std::vector<Intended> intended_since_110() {
   };
 }
 
-/// The differences that 1.3.0 announces.
-inline std::vector<Intended> intended_since_120() {
-  const Setting long_timeout{"--connect-timeout", "1h"};
+/// The differences that 1.4.0 announces.
+inline std::vector<Intended> intended_since_130() {
   return {
       {k010,
-       k120,
+       k130,
        "the version and the help text describe this version",
        [](Comparison& c) {
          if (c.step.has_any({"--version", "--help"})) c.old.output = c.now.output;
        },
-       {.oldest = k100, .steps = {{{{"--help"}}}}}},
+       {.oldest = k100, .steps = {{{{"--version"}}}}}},
 
+      {k130,
+       k130,
+       "as in 1.2.0, a check with --remind does not wait if it lacks the password",
+       [](Comparison& c) {
+         if (c.scenario.outage && c.scenario.outage->kind == Outage::Kind::no_password &&
+             c.step.has("--remind") && c.now.end == End::at_once)
+           c.old.end = c.now.end;
+       },
+       {.oldest = k120,
+        .outage = Outage{Outage::Kind::no_password, Outage::Length::permanent},
+        .steps = {{{{"--history"},
+                    {"--overdue", "15m"},
+                    {"--remind", "12h"},
+                    {"--connect-timeout", "10"}}}}}},
+  };
+}
+
+/// The differences that 1.3.0 announces.
+inline std::vector<Intended> intended_since_120() {
+  const Setting long_timeout{"--connect-timeout", "1h"};
+  return {
       {k110,
        k120,
        "--on-error run stops waiting for the servers in time to start COMMAND",
@@ -703,8 +723,9 @@ inline std::vector<Intended> intended_since_010() {
 
 inline std::vector<Intended> intended_differences() {
   std::vector<Intended> all;
-  for (const auto& part : {intended_since_120(), intended_since_110(), intended_for_outages(),
-                           intended_for_pauses(), intended_since_100(), intended_since_010()})
+  for (const auto& part :
+       {intended_since_130(), intended_since_120(), intended_since_110(), intended_for_outages(),
+        intended_for_pauses(), intended_since_100(), intended_since_010()})
     all.insert(all.end(), part.begin(), part.end());
   return all;
 }

@@ -24,7 +24,8 @@ inline const std::string kEndsSoon = "(ends in 4s)";
 
 struct Outage {
   /// A stopped server fails a connection at once. A silent one accepts it, and never replies.
-  enum class Kind { stopped, silent };
+  /// The other kinds are permanent: the step has no password, or a wrong one.
+  enum class Kind { stopped, silent, no_password, wrong_password };
   /// With `in_queue`, the lock is free when the servers return. With `in_command`, COMMAND ends
   /// at that time.
   enum class Begin { before_step, in_queue, in_command };
@@ -36,11 +37,14 @@ struct Outage {
   std::size_t servers = 1;
   Begin begin = Begin::before_step;
 
+  bool is_rejection() const { return kind == Kind::no_password || kind == Kind::wrong_password; }
   std::string text() const {
     constexpr const char* kBegins[] = {"before the step", "when the step is in the wait queue",
                                        "when COMMAND runs"};
     constexpr const char* kLengths[] = {"briefly", "for long", "permanently"};
-    return std::to_string(servers) + (kind == Kind::stopped ? " stopped " : " silent ") +
+    constexpr const char* kKinds[] = {" stopped ", " silent ", " without the password ",
+                                      " with a wrong password "};
+    return std::to_string(servers) + kKinds[static_cast<int>(kind)] +
            kLengths[static_cast<int>(length)] + ", " + kBegins[static_cast<int>(begin)];
   }
 };

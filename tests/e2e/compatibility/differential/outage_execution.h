@@ -33,6 +33,7 @@ class OutageExecution {
                      "while [ -e hold ]; do sleep 0.2; done\n",
                      0755);
     for (const Version version : versions) {
+      if (version < scenario.oldest) continue;
       const std::string name = id + "-" + std::to_string(static_cast<int>(version));
       contenders_.push_back({version, name});
       std::vector<Job> jobs = scenario.jobs;
@@ -94,9 +95,12 @@ class OutageExecution {
   }
 
   Launch launch(Step step, const Contender& contender) const {
-    step.name = contender.name;
-    step.settings.push_back({"--user", user_});
-    step.settings.push_back({"--password", "any", Form::variable});
+    if (!step.name.empty()) step.name = contender.name;
+    if (outage_.kind != Outage::Kind::no_password) {
+      const bool is_wrong = outage_.kind == Outage::Kind::wrong_password;
+      step.settings.push_back({"--user", is_wrong ? "default" : user_});
+      step.settings.push_back({"--password", "any", Form::variable});
+    }
     Words urls;
     for (const ServerLink& link : links_) urls.push_back(link.url());
     return Invocation(step, urls)
@@ -129,7 +133,8 @@ class OutageExecution {
   }
 
   void cut() {
-    for (std::size_t i = 0; i < outage_.servers; ++i) links_.at(i).cut(outage_.kind);
+    const std::size_t count = outage_.is_rejection() ? 0 : outage_.servers;
+    for (std::size_t i = 0; i < count; ++i) links_.at(i).cut(outage_.kind);
     is_cut_ = true;
   }
 
@@ -182,7 +187,7 @@ inline std::vector<Results> execute_outages(const std::vector<Scenario>& scenari
                                             const std::vector<Version>& versions) {
   // Each run takes two of the 1,024 descriptors that a process has by default.
   const auto max_running = static_cast<std::ptrdiff_t>(300 / versions.size());
-  Quorum quorum(3);
+  Quorum quorum(3, [](std::size_t) { return RedisServer::Options{.password = "secret"}; });
   StoredJobs stored;
   std::list<OutageExecution> executions;
   for (const Scenario& scenario : scenarios) {

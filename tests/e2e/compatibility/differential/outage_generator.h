@@ -1,4 +1,4 @@
-// Generates scenarios with one run and an outage, from the options that limit a wait.
+// Generates scenarios with one step and an outage, from the options that limit a wait.
 #pragma once
 
 #include <cstddef>
@@ -6,6 +6,7 @@
 #include <initializer_list>
 #include <random>
 #include <string>
+#include <vector>
 
 #include "e2e/compatibility/differential/scenario.h"
 
@@ -44,6 +45,24 @@ class OutageGenerator {
     }
     scenario.steps.push_back(run(outage.begin));
     return scenario;
+  }
+
+  /// Every combination of a rejected login, a step, and a timeout that a retry would reach.
+  static std::vector<Scenario> rejections() {
+    const Step monitor{{{"--quiet"}, {"--history"}, {"--overdue", "15m"}, {"--remind", "12h"}}};
+    const Step plain{{{"--quiet"}}, "job", {"./job"}};
+    const Step scheduled{{{"--quiet"}, {"--schedule", kDueNow}}, "job", {"./job"}};
+
+    std::vector<Scenario> scenarios;
+    for (const Outage::Kind kind : {Outage::Kind::no_password, Outage::Kind::wrong_password}) {
+      for (Step step : {monitor, plain, scheduled}) {
+        step.settings.push_back({"--connect-timeout", "10"});
+        const Version oldest = step.is_run() ? k110 : k120;
+        scenarios.push_back(
+            {.oldest = oldest, .outage = Outage{kind, Length::permanent}, .steps = {step}});
+      }
+    }
+    return scenarios;
   }
 
  private:
