@@ -120,6 +120,10 @@ target_link_libraries(rr_model PUBLIC rr_core)
 target_compile_options(rr_model PRIVATE -O2)
 rr_add_tests(model)
 rr_link_first(model rr_model rr_core)
+# Its table of visited states is large, and accessed at random, so huge pages make it faster.
+get_property(model_tests DIRECTORY PROPERTY TESTS)
+list(FILTER model_tests INCLUDE REGEX "^model\\.")
+set_tests_properties(${model_tests} PROPERTIES ENVIRONMENT GLIBC_TUNABLES=glibc.malloc.hugetlb=1)
 # The chaos run, started by tests/e2e/locking/random_faults_test.cpp.
 file(GLOB chaos CONFIGURE_DEPENDS chaos/*.cpp chaos/*.h)
 add_library(rr_chaos STATIC ${chaos})
@@ -195,7 +199,7 @@ function(rr_start_early cost)
 endfunction()
 # The end-to-end tests mostly wait, so the unit tests are left to use the cores while the last of them finish.
 rr_start_early(1 "e2e\\..*" "(redis|valkey)-.*")
-rr_start_early(2 auto_ttl held_or_paused_verdict lease_renewal lua_vs_job_model max_delay overdue quiet_cron_mail
+rr_start_early(2 auto_ttl check_vs_runs held_or_paused_verdict lease_renewal lua_vs_job_model max_delay overdue quiet_cron_mail
   quorum_during_job recipes_ci recipes_systemd stdout_and_stderr system_call_faults unkillable_processes wait_for_servers)
 rr_start_early(3 "model\\..*" liveness merge_property random)
 rr_start_early(4 cluster failed_requests lua_portability released.* remind remind_outage sentinel)

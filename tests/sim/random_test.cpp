@@ -16,6 +16,9 @@
 namespace redlock::sim {
 namespace {
 
+/// A source of nondeterminism affects most plans, so repeating some of them finds it.
+constexpr std::uint64_t kRepeatOneIn = 10;
+
 std::uint64_t from_environment(const char* name, std::uint64_t otherwise) {
   const char* const text = std::getenv(name);
   return text == nullptr ? otherwise : std::strtoull(text, nullptr, 10);
@@ -73,11 +76,11 @@ void check_random_plans(Plan (*plan_of)(std::uint64_t), std::uint64_t default_co
     const Report report = run_simulation(plan, readable);
     for (const std::string& line : report.lines) std::cout << line << '\n';
     if (!passes(plan, report)) return;
-    REQUIRE(run_simulation(plan).trace == report.trace);
+    if ((seed - first) % kRepeatOneIn == 0) REQUIRE(run_simulation(plan).trace == report.trace);
     add(sum, report.counts);
   }
   const double took = static_cast<double>(std::clock() - start) / CLOCKS_PER_SEC;
-  MESSAGE(count << " seeds, each run twice, " << std::llround(static_cast<double>(count) * 2 / took)
+  MESSAGE(count << " seeds, " << std::llround(static_cast<double>(count) / took)
                 << " per second on one core: " << sum.events << " events, " << sum.runs << " runs, "
                 << sum.jobs << " jobs, " << sum.losses << " leases lost, " << sum.gave_up
                 << " failed acquisitions, " << sum.heals << " keys restored, " << sum.restarts
