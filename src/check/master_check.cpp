@@ -269,8 +269,9 @@ std::optional<Duration> parse_clock_offset(const Reply& time, Duration took) {
     return part.kind == Reply::Kind::integer ? part.integer : std::atoll(part.text.c_str());
   };
   const std::int64_t ms = number(time.elements[0]) * 1000 + number(time.elements[1]) / 1000;
-  // TIME is assumed to have run half a round trip ago.
-  return Duration::milliseconds(ms - to_unix_ms(os::wall_now_ms())) + took / 2;
+  const Duration at_reply = Duration::milliseconds(ms - to_unix_ms(os::wall_now_ms()));
+  // TIME has run at some point of the round trip, so a slow reply must not look like an offset.
+  return std::clamp(Duration(), at_reply, at_reply + took);
 }
 
 std::optional<Duration> parse_milliseconds(std::string_view text) {

@@ -55,7 +55,8 @@ class MasterCheck : public client::Pipeline {
 std::list<MasterCheck> check_masters(const config::Config& config, client::BatchClient& client,
                                      Log& log);
 
-/// How far a server's clock is ahead of ours, by its reply to TIME, which `took` this long.
+/// How far a server's clock is ahead of ours: the smallest offset that fits its reply to TIME,
+/// which `took` this long. Negative if the clock is behind.
 std::optional<Duration> parse_clock_offset(const redis::Reply& time, Duration took);
 
 /// Parses a setting that is a number of milliseconds.

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <atomic>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "store/scripts.h"
@@ -18,6 +19,7 @@
 #include "support/sandbox.h"
 #include "support/sentinel_group.h"
 #include "support/terminal.h"
+#include "support/test_size.h"
 
 namespace redlock::test {
 namespace {
@@ -138,6 +140,16 @@ TEST_CASE("--check reads a time that consists of integers") {
     return command[0] == "TIME" ? Gateway::Command{"EVAL", time, "0"} : command;
   });
   CHECK(contains(check(gateway.url()).out, "1h00m ahead of this host"));
+}
+
+TEST_CASE("--check does not take a slow reply for a wrong clock") {
+  SKIP_UNLESS(full_size());
+  RedisServer server;
+  const Gateway gateway(server.port(), [](const Gateway::Command& command, bool) {
+    if (command[0] == "TIME") std::this_thread::sleep_for(milliseconds(2500));
+    return command;
+  });
+  CHECK(contains(check(gateway.url()).out, "OK    clock"));
 }
 
 TEST_CASE("--check uses colour on a terminal unless TERM is dumb or NO_COLOR is set") {
