@@ -53,7 +53,7 @@ bool has_failure(const std::vector<Finding>& findings) {
 std::optional<std::vector<redis::Endpoint>> successors_of(
     const MasterCheck& master, const std::list<SentinelCheck>& sentinels) {
   if (master.facts.in_cluster()) {
-    const auto announced = redis::parse_replicas(master.hash_slots, master.endpoint);
+    auto announced = redis::parse_replicas(master.hash_slots, master.endpoint);
     if (announced.size() >= master.replicas.size()) return announced;
   }
 

@@ -226,9 +226,9 @@ class PermissionChecks {
 
   /// The reason for `error` and, if the ACL has caused it, the advice to add `rules`.
   std::string key_problem(const std::string& error, const std::string& rules) const {
-    const std::string reason = redis::classify_error(error).reason;
-    if (!redis::is_denied_by_acl(error)) return reason;
-    return reason + "; to allow it, " + acl_remedy(rules);
+    std::string text = redis::classify_error(error).reason;
+    if (redis::is_denied_by_acl(error)) text += "; to allow it, " + acl_remedy(rules);
+    return text;
   }
 
   void check_keys() {
