@@ -238,7 +238,7 @@ TimePoint Supervision::guard_overdue_at() const {
 /// The sender of the signal, such as a shutdown, is waiting. It should not have to wait for the
 /// minutes that --ttl auto has added to the lease.
 TimePoint Supervision::abandon_at() const {
-  const bool is_awaited = state_ == State::releasing && signalled_in_release_;
+  const bool is_awaited = state_ == State::releasing && (signalled_in_release_ || got_sighup_);
   return is_awaited ? default_release_end_ : TimePoint::never();
 }
 
@@ -360,8 +360,7 @@ void Supervision::on(const SignalArrived& signal) {
       forward_signal(signal);
       break;
     case State::releasing:
-      // COMMAND has ended. The first signal only sets abandon_at(); the second takes effect at
-      // once.
+      // COMMAND has ended. The first signal only sets abandon_at(); the second acts at once.
       if (!requests_termination(signal.number) && signal.number != SIGHUP) break;
       if (signalled_in_release_) effects_.emplace_back(Abandon{});
       signalled_in_release_ = true;
@@ -403,6 +402,7 @@ void Supervision::forward_signal(const SignalArrived& signal) {
   if (signal.from_tree) return;
 
   if (requests_termination(signal.number)) stop_requested_ = true;
+  if (signal.number == SIGHUP) got_sighup_ = true;
   if (status_) return forward_to_leftovers(signal);
 
   // Report the signal in the verdict, unless it comes from a key press, which interactive programs

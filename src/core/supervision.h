@@ -246,6 +246,8 @@ class Supervision {
   int forwarded_signal_ = 0;  ///< see Verdict::forwarded_signal
   /// TERM, INT or QUIT arrived while COMMAND ran: the sender is waiting for this process to exit.
   bool stop_requested_ = false;
+  /// HUP arrived while COMMAND ran. That is no stop request, because it can ask for a reload.
+  bool got_sighup_ = false;
   bool signalled_in_release_ = false;  ///< the next termination signal abandons the release
   /// When the release would end if --ttl auto had not extended the lease.
   TimePoint default_release_end_ = TimePoint::never();

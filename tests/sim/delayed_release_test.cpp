@@ -3,6 +3,7 @@
 #include <doctest/doctest.h>
 
 #include <algorithm>
+#include <array>
 #include <csignal>
 #include <cstdint>
 
@@ -68,14 +69,15 @@ struct SignalledRun {
   TimePoint ended;
 };
 
-/// Sends one SIGTERM between the last second of the job and the end of the longest lease.
+/// Sends one SIGTERM or SIGHUP between the last second of the job and the end of the longest lease.
 SignalledRun signal_once(std::uint64_t seed, const core::Timing& timing) {
   Scene scene(seed, timing);
   scene.interrupt_until(TimePoint::never());
   Host& holder = *scene.world.hosts[0];
-  const TimePoint signalled =
-      scene.job_end + scene.rng.ms_between(-90, seed % 2 == 0 ? 30'000 : 250'000);
-  scene.world.schedule.at(signalled, [&holder] { holder.signal(SIGTERM); });
+  const std::int64_t latest_ms = std::array{90, 30'000, 30'000, 250'000}[seed % 4];
+  const TimePoint signalled = scene.job_end + scene.rng.ms_between(-90, latest_ms);
+  const int signal = seed % 5 < 3 ? SIGTERM : SIGHUP;
+  scene.world.schedule.at(signalled, [&holder, signal] { holder.signal(signal); });
   run_until(scene.world, kStart + Duration::seconds(400));
 
   // The run keeps the status of COMMAND, and reports that it could not record it.
