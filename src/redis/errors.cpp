@@ -180,11 +180,13 @@ bool rejects_credentials(std::string_view error) {
                      "no username", "wrong number of arguments", "syntax error"});
 }
 
-/// The failure for NOAUTH or a server-wide error; nullopt for an error specific to the command.
+/// The failure for an error of the connection or the server; nullopt for one of the command.
 std::optional<Failure> general_failure(const Reply& reply) {
-  if (reply.kind != Reply::Kind::error || reply.text.starts_with("ERR ")) return std::nullopt;
+  if (reply.kind != Reply::Kind::error) return std::nullopt;
+
   Failure failure = classify_unexpected(reply);
-  const bool command_specific = failure.kind == Kind::refused && !reply.text.starts_with("NOAUTH");
+  if (rejects_connection(reply.text)) return failure;
+  const bool command_specific = failure.kind == Kind::refused || reply.text.starts_with("ERR ");
   return command_specific ? std::nullopt : std::optional(std::move(failure));
 }
 
@@ -236,6 +238,7 @@ Failure classify_error(std::string_view error, bool password_withheld) {
 
   std::string_view remedy = row->remedy;
   if (remedy == kPasswordRemedy && password_withheld) remedy = kNestedPasswordRemedy;
+  if (remedy == kEvalRemedy && !has_any_phrase(reason, {"eval"})) remedy = {};
   if (!remedy.empty()) reason += " (" + std::string(remedy) + ")";
   return {row->kind, std::move(reason), row->transient, row->cause};
 }
