@@ -37,7 +37,7 @@ std::string check_id(const config::Config& config) {
 /// The lock in whose record the alerts about the whole check are stored. No run uses it.
 LockKey check_key(const config::Config& config) {
   const std::uint64_t hash = store::stable_hash(check_id(config));
-  return LockKey(fmt::format("{}redlock-run --remind {:016x}", config.lock.prefix, hash));
+  return LockKey(fmt::format("{}{} {:016x}", config.lock.prefix, store::kRemindName, hash));
 }
 
 /// Stores `alerts` and sets their `is_repeat`. Returns the votes; see client::vote_on_notices().

@@ -158,17 +158,21 @@ std::vector<Finding> evaluate_list(const config::Config& config,
   return findings;
 }
 
-/// Adds a failure for each server to which a run cannot connect, except the `failed` ones. A run
+/// Adds a finding for each server to which a run cannot connect, except the `failed` ones. A run
 /// demands more than the other checks, such as a majority of the Sentinels.
 void check_connections(const config::Config& config, client::BatchClient& client,
                        const std::set<std::size_t>& failed, std::vector<Finding>& findings) {
-  for (std::size_t i = 0; i < config.servers.urls.size(); ++i) {
+  const std::vector<redis::Url>& urls = config.servers.urls;
+  std::vector<std::string> errors;
+  for (std::size_t i = 0; i < urls.size(); ++i) {
     if (failed.contains(i)) continue;
-    if (const std::optional<redis::Failure> failure = client.try_lease_connection(i)) {
-      findings.push_back(
-          {Severity::bad, "servers", config.servers.urls[i].display() + ": " + failure->reason});
-    }
+    if (const std::optional<redis::Failure> failure = client.try_lease_connection(i))
+      errors.push_back(urls[i].display() + ": " + failure->reason);
   }
+
+  const bool blocks_runs = failed.size() + errors.size() >= job::blocking_count(urls.size());
+  for (const std::string& error : errors)
+    findings.push_back({blocks_runs ? Severity::bad : Severity::warning, "servers", error});
 }
 
 /// The masters that can be queried further, for each server.

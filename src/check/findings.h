@@ -41,6 +41,8 @@ struct ServerFacts {
   std::string record_error;
   std::string pause_error;
   std::string archive_error;
+  /// The same for the record of --remind, if the ACL has denied it.
+  std::string remind_denial;
   /// The server's error for a script with the key of an arbitrary other lock, or "".
   std::string other_lock_error;
   /// Why a listing could not find all keys, even if SCAN works.
@@ -59,6 +61,8 @@ struct ServerFacts {
   std::vector<std::pair<std::string, std::string>> unchecked_replicas;
   /// The replicas that deny access to the pause key.
   std::vector<std::string> replicas_without_pause;
+  /// The replicas that deny SCAN, although this server allows it.
+  std::vector<std::string> replicas_without_scan;
   std::vector<Duration> round_trips;
   /// The certificates of the connections to the server and to its replicas.
   redis::Certificates certificates;
@@ -68,7 +72,7 @@ struct ServerFacts {
   std::string error_of(const std::string& command) const;
   /// The errors for the keys of the scratch lock.
   std::vector<std::string> key_errors() const {
-    return {keys_error, history_error, record_error, pause_error, archive_error};
+    return {keys_error, history_error, record_error, pause_error, archive_error, remind_denial};
   }
 };
 

@@ -1,5 +1,7 @@
 #include "check/master_check.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <cstdlib>
 #include <utility>
@@ -87,6 +89,10 @@ MasterCheck::MasterCheck(const config::Config& config, LockKey scratch_key, std:
   probe_keys(declare_key(key, store::pause_key(key)), facts.pause_error);
   probe_keys(declare_key(key, store::archive_key(key, 0)), facts.archive_error);
 
+  const LockKey remind(fmt::format("{}{} {:016x}", config.lock.prefix, store::kRemindName, 0));
+  send(declare_key(remind, store::occurrence_key(remind)), [this](const Reply& reply) {
+    if (redis::is_key_denied(reply.text)) facts.remind_denial = reply.text;
+  });
   const LockKey other(config.lock.prefix + "-" + os::random_id());
   send(declare_key(other, other.get()),
        [this](const Reply& reply) { facts.other_lock_error = reply.text; });

@@ -23,8 +23,9 @@ struct OptionalPermission {
   const char* commands;
   const char* effect;
 };
+constexpr const char* kEffectWithoutScan = "the monitor, other listings and patterns fail";
 constexpr OptionalPermission kOptionalPermissions[] = {
-    {"scan", "the monitor, other listings and patterns fail"},
+    {"scan", kEffectWithoutScan},
     {"zadd zrange zrank zrem publish subscribe unsubscribe",
      "waiters poll instead of being notified"},
     {"role",
@@ -38,14 +39,15 @@ constexpr OptionalPermission kOptionalPermissions[] = {
     {"cluster|nodes asking readwrite", "runs and listings cannot follow a slot migration"},
 };
 
-/// Matches the names of the locks that --check and --remind use.
-constexpr std::string_view kOwnNames = "redlock-run?--*";
+/// Whether `c` cannot be printed as part of an unquoted word for redis-cli.
+bool is_special(char c) {
+  return c <= ' ' || c > '~' || c == '"' || c == '\'';
+}
 
 /// The ACL pattern for the lock keys whose names match `names`. An ACL pattern cannot contain a
-/// space, and redis-cli would interpret a quote, so `?` stands for such bytes of the prefix.
+/// space, so `?` stands for the special bytes of the prefix.
 LockKey lock_pattern(const std::string& prefix, std::string_view names) {
   std::string pattern = store::escape_pattern(prefix);
-  const auto is_special = [](char c) { return c <= ' ' || c > '~' || c == '"' || c == '\''; };
   std::ranges::replace_if(pattern, is_special, '?');
   return LockKey(pattern.append(names));
 }
@@ -64,6 +66,16 @@ std::string channel_rule(const LockKey& locks) {
 std::string key_rules(const LockKey& locks) {
   const bool is_enough = locks.get() == "*" || auxiliary_stem(locks) == locks.get();
   return "~" + locks.get() + (is_enough ? "" : " ~{" + locks.get());
+}
+
+/// Quotes `text` for redis-cli, if necessary.
+std::string cli_word(const std::string& text) {
+  if (std::ranges::none_of(text, is_special)) return text;
+
+  std::string escaped;
+  for (const char c : text)
+    escaped += is_special(c) || c == '\\' ? escaped_byte(c) : std::string{c};
+  return '"' + escaped + '"';
 }
 
 class PermissionChecks {
@@ -97,8 +109,7 @@ class PermissionChecks {
   /// a valid command.
   std::string acl_command(const std::string& rules) const {
     const std::string& user = facts_.url.user;
-    return fmt::format("\n  ACL SETUSER {} {}\n", user.empty() ? "default" : printable(user),
-                       rules);
+    return fmt::format("\n  ACL SETUSER {} {}\n", user.empty() ? "default" : cli_word(user), rules);
   }
 
   /// The advice to give `rules` to the user.
@@ -204,7 +215,12 @@ class PermissionChecks {
       add(Severity::warning, "rights",
           effects + "To grant these permissions, " + acl_remedy(all_missing.substr(1)));
     }
-    return succeeded;
+    for (const std::string& replica : facts_.replicas_without_scan) {
+      add(Severity::warning, "rights",
+          fmt::format("replica {} denies SCAN: after a failover to it, {}; to allow it, {}",
+                      replica, kEffectWithoutScan, acl_remedy("+scan")));
+    }
+    return succeeded && facts_.replicas_without_scan.empty();
   }
 
   void report_sufficient() {
@@ -247,6 +263,10 @@ class PermissionChecks {
       add(config_.lock.occurrence.exists() ? Severity::bad : Severity::warning, "occurrences",
           "--schedule, --once-for and --remind cannot access their record: " +
               key_problem(facts_.record_error, "~" + store::occurrence_key(locks_)));
+    } else if (!facts_.remind_denial.empty()) {
+      add(Severity::warning, "occurrences",
+          "--remind cannot store its state: " +
+              key_problem(facts_.remind_denial, key_rules(locks_)));
     } else if (!facts_.archive_error.empty()) {
       add(Severity::warning, "occurrences",
           "only the last 128 IDs of a job stay done, because its archives cannot be used: " +

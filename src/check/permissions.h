@@ -9,6 +9,9 @@
 
 namespace redlock::check {
 
+/// The ACL pattern for the names of the locks that --check and --remind use.
+inline constexpr std::string_view kOwnNames = "redlock-run?--*";
+
 /// Whether locking requires this command, given in lower case.
 bool is_required(std::string_view command);
 

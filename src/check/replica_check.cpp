@@ -4,6 +4,7 @@
 #include <string>
 
 #include "check/scratch_keys.h"
+#include "os/entropy.h"
 #include "redis/errors.h"
 
 namespace redlock::check {
@@ -15,19 +16,29 @@ using redis::Reply;
 /// its clock in a second batch, because the first may be delayed while other connections are made.
 class ReplicaCheck : public client::Pipeline {
  public:
-  ReplicaCheck(const LockKey& key, bool needs_record, std::size_t /*server_index*/) {
+  ReplicaCheck(const config::Config& config, const MasterCheck* master, std::size_t /*index*/) {
+    const LockKey& key = master->key;
+    const bool needs_record = config.lock.occurrence.exists();
+
     // A replica in a cluster starts no script, so the commands of the scripts are sent directly.
-    for (const redis::Command& command : {declare_key(key, store::fence_key(key)),
-                                          redis::Command{"GET", key.get()},
-                                          {"SET", key.get(), "", "PX", "1"},
-                                          {"PTTL", key.get()},
-                                          {"PEXPIRE", key.get(), "1"},
-                                          {"DEL", key.get()}}) {
+    std::vector<redis::Command> required{declare_key(key, store::fence_key(key)),
+                                         {"GET", key.get()},
+                                         {"SET", key.get(), "", "PX", "1"},
+                                         {"PTTL", key.get()},
+                                         {"PEXPIRE", key.get(), "1"},
+                                         {"DEL", key.get()}};
+    if (!redis::is_key_denied(master->facts.other_lock_error))
+      required.push_back({"GET", config.lock.prefix + "-" + os::random_id()});
+    for (const redis::Command& command : required) {
       send(command, [this](const Reply& reply) {
         note_request_error(reply);
         note_denial(reply);
       });
     }
+
+    // A replica always rejects WAIT, so only the error of the ACL counts.
+    if (config.servers.wait_replicas > 0)
+      send({"WAIT", "0", "0"}, [this](const Reply& reply) { note_denial(reply); });
 
     send(declare_key(key, store::pause_key(key)), [this](const Reply& reply) {
       note_request_error(reply);
@@ -38,12 +49,17 @@ class ReplicaCheck : public client::Pipeline {
       note_request_error(reply);
       if (needs_record) note_denial(reply);
       send({"TIME"}, [this](const Reply& time) { on_time(time); });
+      send({"SCAN", "0", "COUNT", "1"}, [this](const Reply& scan) {
+        note_request_error(scan);
+        denies_scan = redis::is_denied_by_acl(scan.text);
+      });
     });
   }
 
   std::optional<Duration> ahead;
   std::optional<redis::Failure> denial;
   bool denies_pause = false;
+  bool denies_scan = false;
   std::string request_error;
   std::string clock_error;
 
@@ -95,9 +111,8 @@ void check_replicas(const config::Config& config, client::BatchClient& client, M
     return;
   }
 
-  for (const ReplicaCheck& replica :
-       client.query_nodes<ReplicaCheck>(master.server_index, successors.value_or(master.replicas),
-                                        master.key, config.lock.occurrence.exists())) {
+  for (const ReplicaCheck& replica : client.query_nodes<ReplicaCheck>(
+           master.server_index, successors.value_or(master.replicas), config, &master)) {
     // Under another address than that of a run, only a rejected login proves anything.
     const bool is_unauthenticated =
         replica.failure && replica.failure->cause == redis::Failure::Cause::unauthenticated;
@@ -115,6 +130,8 @@ void check_replicas(const config::Config& config, client::BatchClient& client, M
 
     if (replica.denies_pause && !replica.denial)
       facts.replicas_without_pause.push_back(replica.server);
+    if (replica.denies_scan && !replica.denial && !facts.failures.contains("scan"))
+      facts.replicas_without_scan.push_back(replica.server);
     if (replica.ahead && facts.ahead)
       facts.replica_offsets.emplace_back(replica.server, *replica.ahead - *facts.ahead);
     add_certificates(facts.certificates, replica);

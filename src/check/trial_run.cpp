@@ -12,6 +12,7 @@
 
 #include "base/printable.h"
 #include "base/wall_time.h"
+#include "check/permissions.h"
 #include "check/scratch_keys.h"
 #include "client/key_fallbacks.h"
 #include "client/replication_wait.h"
@@ -118,7 +119,8 @@ class Trial : public KeyRemoval {
 
       const std::string reason = wait_->finish({}).outcome.reason;
       if (finding || reason.empty()) return;
-      finding = {Severity::bad, "replicas", reason + "; see INFO replication in redis-cli"};
+      // Only warn: a lag can be brief, and a run retries or uses the other servers of a quorum.
+      finding = {Severity::warning, "replicas", reason + "; see INFO replication in redis-cli"};
     });
   }
 
@@ -271,8 +273,8 @@ class Trial : public KeyRemoval {
     if (is_error && redis::is_key_denied(reply.text)) {
       // Only warn: the ACL has allowed kScratchName, so it must be listing the locks one by one.
       finding = {Severity::warning, kIncomplete,
-                 fmt::format("{}; to test the scripts, allow all keys of the locks '{}*'", text,
-                             store::kScratchName)};
+                 fmt::format("{}; to test the scripts, allow all keys of the locks '{}'", text,
+                             kOwnNames)};
     } else if (error.transient) {
       finding = {Severity::bad, kIncomplete, text + "; repeat --check"};
     } else {

@@ -16,6 +16,8 @@ namespace redlock::store {
 /// The name of the lock on which --check tests the permissions. The names of its other scratch
 /// locks start with it.
 inline constexpr std::string_view kScratchName = "redlock-run --check";
+/// The start of the names of the locks in whose records --remind stores its state.
+inline constexpr std::string_view kRemindName = "redlock-run --remind";
 
 /// The key of a lock: `prefix` + `name`, byte for byte. Fails with a usage error if that key or one
 /// of its auxiliary keys (such as the fencing counter) could be an auxiliary key of another lock.

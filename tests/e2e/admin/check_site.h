@@ -115,7 +115,7 @@ class Site {
 
   /// Creates `user` with the ACL `rules` on every node, and configures it.
   void add_user(const std::string& rules, const std::string& user = "cron") {
-    enter("ACL SETUSER " + user + " on >password " + rules);
+    enter("ACL SETUSER '" + replace_all(user, "'", "\\'") + "' on >password " + rules);
     configure("user = " + user + "\npassword-file = " + directory_.write("password", "password"));
   }
 

@@ -44,6 +44,7 @@ void check_agreement(const SetUp& set_up, const Report& report, const Outcomes& 
 
   if (!outcomes.failed.empty()) {
     CHECK(contains(outcomes.errors, set_up.cause));
+    CHECK_FALSE(contains(outcomes.errors, "connection reset"));
     CHECK(contains(report.text, set_up.cause));
     return;
   }
@@ -132,6 +133,13 @@ TEST_CASE("--check agrees with runs: permissions and prefixes") {
       {"a prefix with a hash tag", with_acl(kLockCommands, "{app}:"), 69, "NOPERM"},
       {"a prefix with special characters", with_acl(kLockCommands, "my [app] *:"), 69, "NOPERM"},
       {"a user named after keys", with_acl("~* &* +@all -eval", "lock:", "keyops"), 78, "'eval'"},
+      {"a user with quotes", with_acl(kFullAcl + "-eval", "lock:", "o'k\\\""), 78, "'eval'"},
+      {"a user of one lock, without the keys of --remind",
+       [](Site& site) {
+         with_acl("~*lock:backup* ~*lock:redlock-run?--check* &* +@all")(site);
+         site.jobs = {{"--schedule", "30 2 7 1 *", "backup"}};
+       },
+       0, "NOPERM", "--remind cannot store"},
       {"the manual's user of one lock", restrict_to_one_lock, 0, "+scan", "OK scripts"},
       {"a user of one lock, without the keys of --check",
        [](Site& site) {
@@ -241,13 +249,17 @@ TEST_CASE("--check agrees with runs: servers that refuse connections") {
   SUBCASE("protected mode") {
     SKIP_UNLESS(can_unshare());
     const Network network;
-    const auto build = [&network](Site& site) {
-      site.add_server({.arguments = {"--protected-mode", "yes"},
-                       .addresses = {Network::address(0)},
-                       .under = network.on_server_host()});
-      site.under = network.on_host(0);
-    };
-    check_set_up({"protected mode", build, 77, "DENIED"});
+    for (const std::string scheme : {"redis", "redis+cluster"}) {
+      const auto build = [&](Site& site) {
+        const RedisServer& server = site.add_server({.arguments = {"--protected-mode", "yes"},
+                                                     .addresses = {Network::address(0)},
+                                                     .under = network.on_server_host()},
+                                                    false);
+        site.configure("redis = " + replace_all(server.url(), "redis:", scheme + ":"));
+        site.under = network.on_host(0);
+      };
+      check_set_up({"protected mode with " + scheme, build, 77, "DENIED"});
+    }
   }
 }
 
@@ -313,6 +325,15 @@ TEST_CASE("--check agrees with runs: clusters") {
   for (const SetUp& set_up : all_or_sample(set_ups, 2)) check_set_up(set_up);
 }
 
+/// A master on which the user has all permissions, and a replica with these further ACL `rules`.
+std::function<void(Site&)> with_replica_acl(const Args& rules) {
+  return [=](Site& site) {
+    SentinelGroup& group = site.add_sentinels(1);
+    site.add_user(kFullAcl);
+    for (const std::string& rule : rules) group.server(1).command({"ACL", "SETUSER", "cron", rule});
+  };
+}
+
 TEST_CASE("--check agrees with runs: Sentinel and replicas") {
   const std::vector<SetUp> set_ups{
       {"a failover that outlasts the lease", [](Site& site) { site.add_sentinels(1); }, 0, "",
@@ -332,6 +353,17 @@ TEST_CASE("--check agrees with runs: Sentinel and replicas") {
          site.jobs.resize(1);
        },
        78, "requires a majority of the Sentinels"},
+      {"a minority of the Sentinels, for one of three servers",
+       [](Site& site) {
+         SentinelGroup& group = site.add_sentinels(0);
+         group.sentinel(0).kill9();
+         group.sentinel(1).kill9();
+         site.add_server();
+         site.add_server();
+         site.configure("min-uptime = 0");
+         site.fail_over = {};
+       },
+       0, "", "WARN servers"},
       {"a replica that does not acknowledge",
        [](Site& site) {
          RedisServer& master = site.add_server({{"--repl-diskless-sync-delay", "0"}});
@@ -342,7 +374,18 @@ TEST_CASE("--check agrees with runs: Sentinel and replicas") {
          site.configure("wait-replicas = 1\nnode-timeout = 200ms\nconnect-timeout = 1s");
          site.jobs.resize(1);
        },
-       78, "only 0 of 1 replicas acknowledged"},
+       0, "only 0 of 1 replicas acknowledged"},
+      {"a replica without SCAN", with_replica_acl({"-scan"}), 0, "+scan"},
+      {"a replica without WAIT",
+       [](Site& site) {
+         with_replica_acl({"-wait"})(site);
+         site.configure("wait-replicas = 1\nconnect-timeout = 2s");
+         site.monitor_timeout = "2s";
+         site.is_repairable = false;  // the failover leaves no replica
+       },
+       0, "'wait'"},
+      {"a replica that allows only the locks of --check",
+       with_replica_acl({"resetkeys", "~*redlock-run?--*"}), 0, "NOPERM"},
   };
   for (const SetUp& set_up : all_or_sample(set_ups, 1)) check_set_up(set_up);
 }
