@@ -253,7 +253,8 @@ ParsedReply unexpected() {
 ParsedReply parse_error(const Reply& reply) {
   const Failure failure = redis::classify_unexpected(reply);
   ParsedReply parsed{to_outcome(failure)};
-  if (failure.cause == Failure::Cause::stale_connection) parsed.follow_up = FollowUp::reconnect;
+  if (failure.cause == Failure::Cause::stale_connection || failure.cause == Failure::Cause::closing)
+    parsed.follow_up = FollowUp::reconnect;
   if (failure.cause == Failure::Cause::unknown_command)
     parsed.follow_up = FollowUp::explain_no_eval;
   return parsed;

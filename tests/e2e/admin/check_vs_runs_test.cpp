@@ -45,6 +45,7 @@ void check_agreement(const SetUp& set_up, const Report& report, const Outcomes& 
   if (!outcomes.failed.empty()) {
     CHECK(contains(outcomes.errors, set_up.cause));
     CHECK_FALSE(contains(outcomes.errors, "connection reset"));
+    CHECK_FALSE(contains(outcomes.errors, "broken pipe"));
     CHECK(contains(report.text, set_up.cause));
     return;
   }

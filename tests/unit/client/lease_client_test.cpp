@@ -257,6 +257,18 @@ TEST_CASE("requests behind a READONLY error yield unknown and are not resent") {
   CHECK(server.commands().size() <= 2);
 }
 
+TEST_CASE(
+    "a request behind the error of a server that closes the connection fails with that error") {
+  FakeRedis server([](const FakeRedis::Command&) {
+    return FakeResponse{resp::error("ERR max number of clients reached"), true};
+  });
+  NodeDriver driver(server.url());
+  const RequestId acquire = driver.acquire();
+  const RequestId release = driver.release();
+  CHECK(driver.outcome(acquire).reply_code == ReplyCode::failed);
+  CHECK(driver.outcome(release).reason.find("max number of clients") != std::string::npos);
+}
+
 TEST_CASE("a pending ROLE does not delay other replies, and fails with the connection") {
   FakeRedis server([](const FakeRedis::Command& command) {
     if (command[0] == "ROLE") return FakeResponse{};
