@@ -136,12 +136,14 @@ bool ProcessTree::list_living_children() {
     for (std::size_t i = 0; i < found; ++i) {
       const Member member = members_[i];
       const bool pinned = member.pid == main_ && !main_reaped_;
-      if (!pinned && member_exited_ == false && process_stat(member.pid).state == 'Z') {
-        member_exited_ = in_session(member.pid);
-      }
+      // Ask before reaping, because the session of a reaped process is unknown.
+      const bool note_exit = !pinned && member_exited_ == false && in_session(member.pid);
+
       // Reap any child but COMMAND, and do not list a reaped one, because its PID may be reused.
       if (pinned || ::waitpid(member.pid, nullptr, WNOHANG) != member.pid) {
         members_[count_++] = member;
+      } else if (note_exit) {
+        member_exited_ = true;
       }
     }
     if (!more) return true;
