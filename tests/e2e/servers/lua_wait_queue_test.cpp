@@ -95,6 +95,18 @@ TEST_CASE("a live waiter is notified even if thousands of dead waiters precede i
   CHECK(live.poll_until([&live] { return live.calls == QueueNotifications{"go"}; }));
 }
 
+TEST_CASE("a dead waiter that cannot be dequeued is notified only once") {
+  RedisServer server;
+  QueueClient holder(server.url(), 0);
+  REQUIRE(holder.outcome(holder.acquire()).reply_code == ReplyCode::granted);
+  server.command({"ZADD", kJobWaitQueueKey, "0", "dead"});
+  REQUIRE(server.command({"ACL", "SETUSER", "default", "-zrem"}).text == "OK");
+
+  CHECK(holder.outcome(holder.hand_over()).reply_code == ReplyCode::granted);
+  CHECK(server.calls("publish") == 1);
+  CHECK(!server.exists(kJobKey));
+}
+
 /// The lock value that reserves the lock for client `i`.
 std::string reservation_for(int i) {
   return QueueClient::run_id(i) + ".0";

@@ -26,10 +26,13 @@ local function notify_first()
   for _ = 1, MAX_DEAD_WAITERS do
     local waiter = redis.pcall('ZRANGE', QUEUE_KEY, 0, 0)[1]
     if not waiter then return end
-    redis.pcall('ZREM', QUEUE_KEY, waiter)
+
+    local removed = redis.pcall('ZREM', QUEUE_KEY, waiter)
     local receivers = redis.pcall('PUBLISH', channel .. waiter, '0' .. SLOT)
     if is_error(receivers) then return end
     if receivers > 0 then return waiter end
+    -- If the ACL denies ZREM, every further round would find the same waiter, and block the server.
+    if is_error(removed) then return end
   end
 end
 
