@@ -1,12 +1,14 @@
-// Delays execvpe() by 0.6 s, to simulate a slow file system in PATH.
+// Delays execvpe() by RR_EXEC_DELAY_MS milliseconds, to simulate a slow file system in PATH.
 #include <dlfcn.h>
 #include <unistd.h>
 
 #include <cerrno>
+#include <cstdlib>
 #include <ctime>
 
 extern "C" int execvpe(const char* file, char* const* argv, char* const* envp) {
-  timespec remaining{.tv_sec = 0, .tv_nsec = 600'000'000};
+  const long ms = std::atol(std::getenv("RR_EXEC_DELAY_MS"));
+  timespec remaining{.tv_sec = ms / 1'000, .tv_nsec = ms % 1'000 * 1'000'000};
   while (::nanosleep(&remaining, &remaining) != 0 && errno == EINTR) continue;
   using Exec = int (*)(const char*, char* const*, char* const*);
   return reinterpret_cast<Exec>(::dlsym(RTLD_NEXT, "execvpe"))(file, argv, envp);

@@ -147,15 +147,19 @@ TEST_CASE("COMMAND does not run if its exec would complete after the lease expir
     CAPTURE(signal);
     RedisServer server;
     const TempDir dir;
-    Run run = Launch({binary(), "-r", server.url(), "--ttl", "500ms", "job", probe(), "touch",
+    Run run = Launch({binary(), "-r", server.url(), "--ttl", "3s", "job", probe(), "touch",
                       dir.file("ran")})
                   .env("LD_PRELOAD", RR_SLOW_EXEC)
+                  .env("RR_EXEC_DELAY_MS", "10000")
                   .start();
-    REQUIRE(wait_until([&server] { return server.exists(kJobKey); }));
-    run.guard();
+    const pid_t guard = run.guard();
+    std::vector<pid_t> children;
+    run.run_until(
+        [&] { return server.exists(kJobKey) && !(children = children_of(guard)).empty(); });
+
     run.signal(signal);
     CHECK(wait_until([&server] { return !server.exists(kJobKey); }));
-    sleep_for(milliseconds(700));
+    CHECK(!is_running(children[0]));
     CHECK(!exists(dir.file("ran")));
     run.signal(SIGCONT);
     CHECK_EXIT(run.wait(), signal == SIGKILL ? killed_by(SIGKILL) : exit_with(122));

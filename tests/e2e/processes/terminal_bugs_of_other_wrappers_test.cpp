@@ -94,8 +94,8 @@ TEST_CASE("echo stays disabled at a script's password prompt when its background
 // kdeps#630
 TEST_CASE("Ctrl-Z during startup suspends COMMAND once it has started") {
   RedisServer server;
-  ShellSession user("env LD_PRELOAD=" RR_SLOW_EXEC " " + binary() + " -r " + server.url() +
-                    " job --");
+  ShellSession user("env RR_EXEC_DELAY_MS=600 LD_PRELOAD=" RR_SLOW_EXEC " " + binary() + " -r " +
+                    server.url() + " job --");
   user.enter("$L $P touch $D/in await $D/go exit 6");
   user.wait_for([&] { return server.exists(kJobKey); });
   sleep_for(milliseconds(200));  // by now the child is in the delayed exec
