@@ -14,8 +14,8 @@
 namespace redlock::test {
 namespace {
 
-constexpr long kSleepNs = 10'000'000;
-/// CPU time used per sample (0.2% of a CPU). Under contention it takes more wall time.
+constexpr long kSleepNs = 25'000'000;
+/// CPU time used per sample (0.1% of a CPU). Under contention it takes more wall time.
 constexpr long kWorkNs = 20'000;
 
 std::atomic<long> waited_ns{0};
