@@ -4,7 +4,6 @@
 #include <doctest/doctest.h>
 
 #include "model/worlds.h"
-#include "support/test_size.h"
 
 namespace redlock::model {
 namespace {
@@ -15,7 +14,7 @@ TEST_CASE("one server limits an occurrence despite kills, a lost connection and 
     rules.crashes = 2;
     rules.disconnects = 1;
     rules.declines = 1;
-    check_exhaustively("Untimed: one server, all faults", rules);
+    check_sound("Untimed: one server, all faults", rules);
   }
 }
 
@@ -38,7 +37,7 @@ TEST_CASE("one server stops every contender with a success that is stored within
     rules.crashes = 1;
     rules.declines = 1;
     rules.releases_early = true;
-    check_exhaustively("Timed: one server, a delayed message", rules);
+    check_sound("Timed: one server, a delayed message", rules);
   }
 }
 
@@ -53,7 +52,7 @@ TEST_CASE("a quorum limits an occurrence when a client is killed at any step") {
   for (const std::uint32_t max_starts : {1U, 0U}) {
     Rules rules = for_occurrence(with_clocks(), kNodes, max_starts, 2);
     rules.crashes = 1;
-    check_exhaustively("Timed: an occurrence, a client is killed", rules);
+    check_sound("Timed: an occurrence, a client is killed", rules);
   }
 }
 
@@ -66,7 +65,7 @@ TEST_CASE("a quorum counts a killed run as one of two starts") {
   Rules rules = for_occurrence(with_clocks(), kNodes, 2, 3);
   rules.sequential = true;
   rules.crashes = 1;
-  check_exhaustively("Timed: three runs for two starts, a client is killed", rules);
+  check_sound("Timed: three runs for two starts, a client is killed", rules);
 }
 
 TEST_CASE("a quorum limits an occurrence despite a delayed message") {
@@ -88,8 +87,8 @@ TEST_CASE("a quorum limits an occurrence despite a lost connection") {
 TEST_CASE("a quorum counts neither a declined start nor a lost vote") {
   Rules rules = for_occurrence(with_clocks(), kNodes, 1, 2);
   rules.declines = 1;
-  rules.attempts = test::full_or_quick<std::uint8_t>(2, 1);
-  check_exhaustively("Timed: a declined start", rules);
+  rules.attempts = 2;
+  check_sound("Timed: a declined start", rules);
 }
 
 TEST_CASE("a quorum counts the retry of a declined start if the client is then killed") {
@@ -98,7 +97,7 @@ TEST_CASE("a quorum counts the retry of a declined start if the client is then k
   rules.attempts = 2;
   rules.declines = 1;
   rules.crashes = 1;
-  check_exhaustively("Timed: a declined start, a client is killed", rules);
+  check_sound("Timed: a declined start, a client is killed", rules);
 }
 
 TEST_CASE("a quorum counts the retry of a declined start despite a lost connection") {
@@ -107,17 +106,17 @@ TEST_CASE("a quorum counts the retry of a declined start despite a lost connecti
   rules.attempts = 2;
   rules.declines = 1;
   rules.disconnects = 1;
-  check_exhaustively("Timed: a declined start, a connection is lost", rules);
+  check_sound("Timed: a declined start, a connection is lost", rules);
 }
 
 // scenario_test.cpp has the counterexample for a later reply.
 TEST_CASE("one surviving copy of the record is enough if it arrives within the node timeout") {
-  for (const std::uint32_t max_starts : test::all_or_sample<std::uint32_t>({1, 0}, 1)) {
+  for (const std::uint32_t max_starts : {1U, 0U}) {
     Rules rules = for_occurrence(without_clocks(), kNodes, max_starts, 2);
     rules.sequential = true;
     rules.restarts = 1;
     rules.time_advance = TimeAdvance::stragglers;
-    check_exhaustively("Untimed: an occurrence, a restart with data loss", rules);
+    check_sound("Untimed: an occurrence, a restart with data loss", rules);
   }
 }
 

@@ -72,14 +72,6 @@ inline void check_sound(const std::string& title, const Rules& rules) {
   CHECK((result.complete || !test::is_full_size()));
 }
 
-/// Always searches the whole state space.
-inline void check_exhaustively(const std::string& title, const Rules& rules) {
-  const Result result = search(rules);
-  report(title, rules, result);
-  CHECK_FALSE(result.violation);
-  CHECK(result.complete);
-}
-
 inline void check_caught(const std::string& title, const Rules& rules) {
   const Result result = search(rules);
   report(title, rules, result);

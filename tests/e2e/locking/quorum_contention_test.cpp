@@ -8,15 +8,15 @@
 #include "support/job_log.h"
 #include "support/lock_run.h"
 #include "support/quorum.h"
+#include "support/test_size.h"
 
 namespace redlock::test {
 namespace {
 
 constexpr std::size_t kQuorumContenders = 20;
-constexpr int kRounds = 5;
 
 /// One round: the winner runs until all other contenders have exited.
-void check_round(Quorum& quorum, const std::string& log, int round) {
+void check_round(Quorum& quorum, const std::string& log, std::size_t round) {
   const TempDir dir;
   const std::string go = dir.file("go");
   std::vector<Run> runs;
@@ -62,14 +62,15 @@ void check_quorum_contention(std::size_t servers) {
   Quorum quorum(servers);
   const TempDir dir;
   const std::string log = dir.file("log");
-  for (int round = 0; round < kRounds; ++round) {
+  const std::size_t rounds = full_or_quick(5U, 2U);
+  for (std::size_t round = 0; round < rounds; ++round) {
     CAPTURE(round);
     check_round(quorum, log, round);
     // The next holder's majority intersects this one and continues from its counter. Unsuccessful
     // contenders may have incremented the counters of other servers.
     CHECK(counters_at_least(quorum, last_fence(log)) >= quorum.majority());
   }
-  CHECK(count(read_log(log), "enter") == kRounds);
+  CHECK(count(read_log(log), "enter") == rounds);
   CHECK(overlap(read_log(log)) == "");
   CHECK(fencing_violation(read_log(log)) == "");
 }

@@ -14,6 +14,7 @@
 #include "support/lock_run.h"
 #include "support/requirements.h"
 #include "support/sandbox.h"
+#include "support/test_size.h"
 
 namespace redlock::test {
 namespace {
@@ -198,22 +199,16 @@ class ServerMove {
   std::int64_t elapsed_ = 0;
 };
 
-void check_move_with_data(std::size_t new_servers) {
-  ServerMove move(new_servers);
-  move.prepare_and_pause();
-  move.follow("web1", "REPLICAOF");
-  move.switch_and_resume();
-  move.check_each_ran_once();
-}
-
-TEST_CASE("guide: a move to another server repeats no work and keeps the pauses") {
+TEST_CASE("guide: a move to one or three other servers repeats no work and keeps the pauses") {
   SKIP_UNLESS(is_privileged());
-  check_move_with_data(1);
-}
-
-TEST_CASE("guide: a move to three servers repeats no work and keeps the pauses") {
-  SKIP_UNLESS(is_privileged());
-  check_move_with_data(3);
+  for (const std::size_t new_servers : all_or_sample<std::size_t>({1, 3}, 1)) {
+    CAPTURE(new_servers);
+    ServerMove move(new_servers);
+    move.prepare_and_pause();
+    move.follow("web1", "REPLICAOF");
+    move.switch_and_resume();
+    move.check_each_ran_once();
+  }
 }
 
 TEST_CASE("guide: a move without REPLICAOF repeats no work and keeps the pauses") {

@@ -259,8 +259,8 @@ class FaultTest {
       }
     }
 
-    std::vector<RequestFault> all = single ? errors : all_or_sample(errors, 4);
-    for (const RequestFault& fault : all_or_sample(batch_faults, 2)) all.push_back(fault);
+    std::vector<RequestFault> all = single ? errors : all_or_sample(errors, 2);
+    for (const RequestFault& fault : all_or_sample(batch_faults, 1)) all.push_back(fault);
     return all;
   }
 
@@ -293,7 +293,7 @@ class FaultTest {
     for (std::size_t i = 0; i < deployment_.masters; ++i) deployment_.servers[i]->reset_counters();
     const ProcessResult baseline = proxy_.run(proxied(args));
     REQUIRE_MESSAGE(baseline.termination == exit_with(scenario.status), baseline.out, baseline.err);
-    const Args commands = all_or_sample(executed_commands(), 2);
+    const Args commands = all_or_sample(executed_commands(), 1);
     const std::vector<RequestFault> all = faults();
     Json expected = scenario.result(baseline);
     REQUIRE((!commands.empty() && !all.empty() && !expected.empty()));

@@ -108,7 +108,8 @@ void check_failed_monthly_job(VirtualTime time) {
   cron(time, "yearly", "30 2 7 1 *");
   CHECK(mails_at(time, 5 * kMinute, 0) == Mails{"redlock-run: " + kNoState + "2 jobs\n"});
   std::vector<std::int64_t> mailed;
-  for (std::int64_t now = 20 * kMinute; now < kDay + kHour; now += kHour) {
+  const std::int64_t interval = full_or_quick(1, 4) * kHour;
+  for (std::int64_t now = 20 * kMinute; now < kDay + kHour; now += interval) {
     const Mails mails = mails_at(time, now, 1);
     if (mails.empty()) continue;
     check_one_mail(mails, {"monthly: " + phrase::kOverdueBy});
@@ -230,7 +231,9 @@ TEST_CASE("further failures without a success are the same problem") {
   for (std::int64_t now = 20 * kMinute; now < 8 * kHour; now += 5 * kMinute) {
     time.advance_to(now);
     cron(time, "job", "*/5 * * * *", 1);
-    mails += mails_at(time, now + kMinute, 1).size();
+    if (is_full_size() || now % kHour == 20 * kMinute) {
+      mails += mails_at(time, now + kMinute, 1).size();
+    }
   }
   CHECK(mails == 1);
 }

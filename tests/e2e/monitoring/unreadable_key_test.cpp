@@ -1,6 +1,7 @@
 // Whatever another client stores in a key of one job, the other jobs are still reported.
 #include <doctest/doctest.h>
 
+#include <algorithm>
 #include <functional>
 #include <string>
 #include <vector>
@@ -10,6 +11,7 @@
 #include "support/cluster.h"
 #include "support/phrases.h"
 #include "support/quorum.h"
+#include "support/test_size.h"
 
 namespace redlock::test::unreadable_key {
 namespace {
@@ -37,6 +39,8 @@ void damage(RedisServer& server, const std::string& key, const std::string& kind
 }
 
 const Args kAllParts{"lock", "counter", "queue", "history", "record", "pause"};
+/// The result of the last run does not depend on the other keys.
+const Args kPartsWithResult{"counter", "history", "record"};
 
 /// Creates a job for each of the `kinds` of damage to each of the `parts`. `servers_of` returns the
 /// servers on which to damage a key.
@@ -61,9 +65,7 @@ void check_listings(
                                                   : store::pause_key(lock);
       CHECK_EXIT(run(job), exit_with(0));
       for (RedisServer* server : servers_of(key)) damage(*server, key, kind);
-      // The result of the last run does not depend on the other keys.
-      if (part == "counter" || part == "history" || part == "record")
-        damages.push_back({job, part, key});
+      if (std::ranges::count(kPartsWithResult, part) > 0) damages.push_back({job, part, key});
     }
   }
 
@@ -111,7 +113,7 @@ void check_listings(
 TEST_CASE("unreadable keys hide no other job on a single server") {
   RedisServer server;
   VirtualTime time(server);
-  check_listings(time, {"long", "type", "text"}, kAllParts,
+  check_listings(time, all_or_sample(Args{"long", "type", "text"}, 1), kAllParts,
                  [&server](const std::string&) { return std::vector{&server}; });
 }
 
@@ -126,14 +128,14 @@ TEST_CASE("an oversized counter hides no other job from a user without GETRANGE"
 TEST_CASE("unreadable keys hide no other job on a quorum") {
   Quorum quorum(3);
   VirtualTime time(quorum.arguments(), {&quorum[0], &quorum[1], &quorum[2]});
-  check_listings(time, {"long"}, {"counter", "history", "record"},
+  check_listings(time, {"long"}, full_or_quick(kPartsWithResult, {"counter"}),
                  [&](const std::string&) { return std::vector{&quorum[0], &quorum[1]}; });
 }
 
 TEST_CASE("unreadable keys hide no other job in a cluster") {
   Cluster cluster(2);
   VirtualTime time({"-r", cluster.url()}, {&cluster.node(0), &cluster.node(1)});
-  check_listings(time, {"long"}, {"counter", "history", "record"},
+  check_listings(time, {"long"}, full_or_quick(kPartsWithResult, {"counter"}),
                  [&](const std::string& key) { return std::vector{&cluster.owner(key)}; });
 }
 

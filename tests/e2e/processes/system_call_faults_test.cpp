@@ -12,6 +12,7 @@
 #include "support/process.h"
 #include "support/strace.h"
 #include "support/terminal.h"
+#include "support/test_size.h"
 
 namespace redlock::test {
 namespace {
@@ -82,7 +83,8 @@ struct Step {
   int occurrence = 0;
 };
 
-/// The runner's system calls from the creation of its signalfd until COMMAND's startup is complete.
+/// The runner's system calls from the creation of its signalfd until COMMAND's startup is complete,
+/// or a sample of them.
 std::vector<Step> steps_to_command() {
   TracedStartup start;
   Run run = start.launch({}).start();
@@ -105,7 +107,7 @@ std::vector<Step> steps_to_command() {
     if (call.name == "chdir") break;
   }
   REQUIRE(steps.size() > 20);
-  return steps;
+  return all_or_sample(steps, 16);
 }
 
 /// True if strace logged the signal before the first server reply. The order varies between runs.

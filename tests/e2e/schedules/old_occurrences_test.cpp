@@ -72,15 +72,16 @@ TEST_CASE("two hosts that loop over 150 tenants run each once") {
   }
 }
 
-TEST_CASE("10,000 IDs stay done for runs and for --status, until --forget") {
+TEST_CASE("thousands of IDs stay done for runs and for --status, until --forget") {
   RedisServer server;
   const OnceJob job(server);
   job.launch({"--attempts", "1", "--once-for", "failed"}, "false").run();
-  for (int i = 0; i < 10'000; ++i) record_success(server, "tenant-" + std::to_string(i), 1);
+  const int ids = full_or_quick(10'000, 2'000);
+  for (int i = 0; i < ids; ++i) record_success(server, "tenant-" + std::to_string(i), 1);
   long successes = 0;
   for (std::uint32_t number = 0; number < store::kArchives; ++number)
     successes += std::ranges::count(server.get(store::archive_key(kLock, number)).value(), '\t');
-  CHECK(successes == 10'001);
+  CHECK(successes == ids + 1);
   CHECK(server.get(kJobRecord).value().size() < 8'000);
 
   server.reset_counters();

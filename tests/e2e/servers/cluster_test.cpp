@@ -2,12 +2,14 @@
 #include <doctest/doctest.h>
 
 #include <algorithm>
+#include <numeric>
 #include <string>
 #include <vector>
 
 #include "support/cluster.h"
 #include "support/job_log.h"
 #include "support/lock_run.h"
+#include "support/test_size.h"
 
 namespace redlock::test {
 namespace {
@@ -280,7 +282,9 @@ void check_inspection_at_stage(Cluster& cluster, unsigned stage) {
 
 TEST_CASE("inspection reports the true state at every stage of a slot migration") {
   Cluster cluster(2);
-  for (unsigned stage = 0; stage < 24; ++stage) check_inspection_at_stage(cluster, stage);
+  std::vector<unsigned> stages(24);
+  std::iota(stages.begin(), stages.end(), 0U);
+  for (const unsigned stage : all_or_sample(stages, 4)) check_inspection_at_stage(cluster, stage);
 }
 
 TEST_CASE("inspection follows redirects without a host name") {

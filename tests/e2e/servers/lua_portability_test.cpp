@@ -43,7 +43,8 @@ class Fleet {
 
   ProcessResult run(const Args& args, int status = 0) const {
     CAPTURE(args);
-    ProcessResult result = redlock(options).args(args).run();
+    // Each script starts an interpreter, and --check sends dozens of them.
+    ProcessResult result = redlock(options).args(args).run(3 * kWaitTimeout);
     REQUIRE_MESSAGE(result.termination == exit_with(status), result.out, result.err);
     return result;
   }
@@ -129,13 +130,14 @@ void use_occurrences(Fleet& fleet) {
   CHECK(contains(fleet.run({"-q", "--once-for", "a", "blocked", "true"}, 75).err, "was skipped"));
   CHECK(fleet.run({"-q", "--once-for", "b", "blocked", "true"}, 75).err == "");
   CHECK(fleet.json({"--history", "blocked"})["skipped"].size() == 2);
-  // More IDs than the record of version 1.0.0 can hold.
+  // At full size, a single server gets more IDs than the record of version 1.0.0 can hold.
+  const bool fills_record = fleet.servers.size() == 1 && is_full_size();
   std::string expected = "a;a;";
-  for (int i = 0; i < (fleet.servers.size() == 1 ? 70 : 2); ++i) {
+  for (int i = 0; i < (fills_record ? 70 : 2); ++i) {
     CHECK_EXIT(job.run(std::to_string(i)), exit_with(0));
     expected += std::to_string(i) + ";";
   }
-  CHECK_EXIT(job.run(fleet.servers.size() == 1 ? "69" : "a"), exit_with(0));
+  CHECK_EXIT(job.run(fills_record ? "69" : "a"), exit_with(0));
   CHECK(job.starts() == expected);
   fleet.run({"--schedule", "@yearly", "yearly", "true"});
   fleet.run({"--schedule", "@yearly", "yearly", "false"});
@@ -168,7 +170,7 @@ void use_pause_and_break(Fleet& fleet) {
   CHECK(fleet.outcomes("job").at(0) == "broken");
 }
 
-void use_nesting(const Fleet& fleet) {
+void use_nesting(Fleet& fleet) {
   Args args{"nested", binary()};
   args.insert(args.end(), fleet.options.begin(), fleet.options.end());
   args.insert(args.end(), {"nested", "echo", "inner"});
@@ -201,6 +203,8 @@ void use_split_release(Fleet& fleet) {
 }
 
 void use_all_scripts(Interpreter interpreter) {
+  const std::vector scenarios{use_history,         use_queue,   use_slots,        use_occurrences,
+                              use_pause_and_break, use_nesting, use_split_release};
   std::set<std::string> executed;
   for (const int size : {1, 3}) {
     CAPTURE(size);
@@ -208,14 +212,7 @@ void use_all_scripts(Interpreter interpreter) {
     for (const char* slots : {"1", "3"})
       CHECK(contains(fleet.run({"--check", "--slots", slots}).out, "OK    scripts"));
     CHECK(fleet.first().keys().empty());
-    // The history scripts do the same for any number of servers.
-    if (size == 1 || is_full_size()) use_history(fleet);
-    use_queue(fleet);
-    use_slots(fleet);
-    use_occurrences(fleet);
-    use_pause_and_break(fleet);
-    use_nesting(fleet);
-    use_split_release(fleet);
+    for (const auto use : size == 1 ? scenarios : all_or_sample(scenarios, 2)) use(fleet);
     for (const HostedServer& server : fleet.servers) {
       CHECK(server.host.faults() == Args());
       executed.merge(server.host.scripts());

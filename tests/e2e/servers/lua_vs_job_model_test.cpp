@@ -123,7 +123,9 @@ class Sequence {
       advance_to(now_ + (pick(3) == 0 ? StoredJob::kRecordSeconds : StoredJob::kHistorySeconds));
     }
     compare();
-    if (pick(4) != 0) advance_to(now_ + pick(10));
+    if (pick(4) == 0) return;
+
+    advance_to(now_ + pick(10));
     compare();
   }
 
