@@ -107,8 +107,8 @@ list(FILTER simulator EXCLUDE REGEX "_test\\.cpp$")
 add_library(rr_sim STATIC ${simulator})
 target_include_directories(rr_sim PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 target_link_libraries(rr_sim PUBLIC rr_core)
-# Optimised, because the tests execute thousands of simulation runs.
-target_compile_options(rr_sim PRIVATE -O2)
+# Optimised, because the tests execute thousands of simulation runs. -O2 would only add compile time.
+target_compile_options(rr_sim PRIVATE -O1)
 rr_add_tests(sim)
 rr_link_first(sim rr_sim rr_core rr_schedule)
 # The model checker also links only the core, and is optimised because it visits millions of states.
