@@ -15,6 +15,7 @@
 #include "support/quorum.h"
 #include "support/sentinel_group.h"
 #include "support/terminal.h"
+#include "support/test_size.h"
 
 namespace redlock::test::overdue {
 namespace {
@@ -489,7 +490,7 @@ TEST_CASE("a yearly job stays listed after its history has expired") {
 }
 
 TEST_CASE("the last failure is shown after later runs have displaced it") {
-  for (const std::size_t servers : {1U, 3U}) {
+  for (const std::size_t servers : all_or_sample<std::size_t>({1, 3}, 1)) {
     const Quorum quorum(servers);
     const OnceJob job(quorum.arguments());
     for (const char* const script : {"exit 2", "exit 3"}) job.launch({}, script).run();

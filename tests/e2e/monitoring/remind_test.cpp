@@ -173,7 +173,7 @@ TEST_CASE("a check of a name that has never run reminds of it, and creates no jo
 }
 
 TEST_CASE("of several checks that start at the same instant, exactly one prints each problem") {
-  for (const std::size_t servers : {1U, 3U}) {
+  for (const std::size_t servers : all_or_sample<std::size_t>({1, 3}, 1)) {
     CAPTURE(servers);
     Quorum quorum(servers);
     VirtualTime time = time_of(quorum);
@@ -431,7 +431,7 @@ TEST_CASE("a forgotten pause is also reported for a job without a schedule") {
 }
 
 TEST_CASE("the check reports that each host has its own minute, until they agree") {
-  for (const int hosts : {2, 3, 5, 12}) {
+  for (const int hosts : all_or_sample<int>({2, 3, 5, 12}, 2)) {
     CAPTURE(hosts);
     RedisServer server;
     VirtualTime time(server);

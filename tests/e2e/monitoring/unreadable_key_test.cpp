@@ -113,7 +113,7 @@ void check_listings(
 TEST_CASE("unreadable keys hide no other job on a single server") {
   RedisServer server;
   VirtualTime time(server);
-  check_listings(time, all_or_sample(Args{"long", "type", "text"}, 1), kAllParts,
+  check_listings(time, {"long", "type", "text"}, kAllParts,
                  [&server](const std::string&) { return std::vector{&server}; });
 }
 

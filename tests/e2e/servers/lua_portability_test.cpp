@@ -74,6 +74,13 @@ class Fleet {
   Args options{"--min-uptime", "0", "--ttl", "15s"};
 };
 
+/// Must be the first scenario, because it expects empty servers.
+void use_check(Fleet& fleet) {
+  for (const char* slots : {"1", "3"})
+    CHECK(contains(fleet.run({"--check", "--slots", slots}).out, "OK    scripts"));
+  CHECK(fleet.first().keys().empty());
+}
+
 void use_history(Fleet& fleet) {
   fleet.run({"plain", "true"});
   fleet.run({"plain", "false"}, 1);
@@ -203,15 +210,12 @@ void use_split_release(Fleet& fleet) {
 }
 
 void use_all_scripts(Interpreter interpreter) {
-  const std::vector scenarios{use_history,         use_queue,   use_slots,        use_occurrences,
-                              use_pause_and_break, use_nesting, use_split_release};
+  const std::vector scenarios{use_check,       use_history,         use_queue,   use_slots,
+                              use_occurrences, use_pause_and_break, use_nesting, use_split_release};
   std::set<std::string> executed;
   for (const int size : {1, 3}) {
     CAPTURE(size);
     Fleet fleet(interpreter, size);
-    for (const char* slots : {"1", "3"})
-      CHECK(contains(fleet.run({"--check", "--slots", slots}).out, "OK    scripts"));
-    CHECK(fleet.first().keys().empty());
     for (const auto use : size == 1 ? scenarios : all_or_sample(scenarios, 2)) use(fleet);
     for (const HostedServer& server : fleet.servers) {
       CHECK(server.host.faults() == Args());
