@@ -13,6 +13,7 @@
 #include "base/text.h"
 #include "support/cluster.h"
 #include "support/fault_proxy.h"
+#include "support/gateway.h"
 #include "support/lock_run.h"
 #include "support/quorum.h"
 #include "support/sentinel_group.h"
@@ -329,6 +330,21 @@ Deployment deployment_of(Cluster& cluster) {
 TEST_CASE("a failed request never yields a wrong result: one server") {
   RedisServer server;
   test_all({{&server}, 1, {server.url()}, {{0}}});
+}
+
+TEST_CASE("the state of a job is unknown if only the request for its pause fails") {
+  RedisServer server;
+  CHECK_EXIT(redlock(server, {"job", "true"}).run(), exit_with(0));
+  CHECK_EXIT(redlock(server, {"--pause", "1h", "job"}).run(), exit_with(0));
+  server.del(kJobKey);  // it has a copy of the pause, for earlier versions
+  const Gateway gateway(server.port(), [](const Args& command, bool) {
+    const bool reads_pause = std::ranges::count(command, kJobPause) > 0;
+    return reads_pause ? Gateway::failing_command("ERR injected") : command;
+  });
+
+  const ProcessResult result = redlock({"-r", gateway.url(), "--status", "job", "--json"}).run();
+  CHECK_EXIT(result, exit_with(69));
+  CHECK_MESSAGE(Json::parse(result.out)["state"] == "unknown", result.out);
 }
 
 TEST_CASE("a failed request never yields a wrong result: quorum") {
