@@ -10,6 +10,7 @@
 #include "support/lock_run.h"
 #include "support/process.h"
 #include "support/requirements.h"
+#include "support/retry.h"
 #include "support/unprivileged.h"
 
 namespace redlock::test {
@@ -96,6 +97,22 @@ TEST_CASE("a leftover process that repeatedly forks and exits is waited for") {
     CHECK_EXIT(result, exit_with(0));
     CHECK(count(read_log(log), "leave", run) == 1);
   }
+}
+
+TEST_CASE("a leftover process is waited for even if each listing finds only its exiting parent") {
+  RedisServer server;
+  const TempDir dir;
+  const std::string script = dir.write("relay", R"(
+[ "$1" -gt 0 ] || exec touch "$2"
+sleep 0.03
+sh "$0" $(($1 - 1)) "$2" &
+)");
+
+  const ProcessResult result = redlock(server, {"-q", "job", "sh", script, "30", dir.file("done")})
+                                   .env("LD_PRELOAD", RR_LATE_REAPING)
+                                   .run();
+  CHECK_EXIT(result, exit_with(0));
+  CHECK_SAFETY(exists(dir.file("done")));
 }
 
 // Orphans in a PID namespace are reparented to its init, not to the guard.

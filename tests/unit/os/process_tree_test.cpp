@@ -1,5 +1,4 @@
 #include <doctest/doctest.h>
-#include <sched.h>
 #include <signal.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
@@ -224,36 +223,6 @@ TEST_CASE("the job is not empty while a child or grandchild of the main process 
     EXPECT_IN_CHILD(wait_for_status(tree, [](const auto& c) { return c.tree_empty; }));
     const TreeStatus none = tree.tree_status();
     EXPECT_IN_CHILD(none.main_ended && none.session_empty && none.tree_empty);
-  });
-}
-
-// The processes share one CPU, so each one interrupts the listing when its sleep ends. With some
-// length of the sleep, several listings in a row are interrupted at the same point.
-TEST_CASE("the job is not empty while a process repeatedly forks and exits") {
-  in_child([] {
-    cpu_set_t cpu{};
-    CPU_SET(static_cast<std::size_t>(::sched_getcpu()), &cpu);
-    EXPECT_IN_CHILD(::sched_setaffinity(0, sizeof cpu, &cpu) == 0);
-    ::prctl(PR_SET_TIMERSLACK, 1);
-
-    const test::Shared<TreeState> state;
-    const pid_t main = fork_and_run([&] {
-      for (useconds_t forks = 0; !state->go && ::fork() == 0; ++forks) {
-        ::alarm(60);
-        ::usleep(20 + forks / 8 % 120);
-      }
-    });
-    ProcessTree tree({.main = main});
-
-    const test::Stopwatch watch;
-    bool was_empty = false;
-    while (!was_empty && watch.elapsed() < test::milliseconds(2'000)) {
-      was_empty = tree.tree_status().session_empty;
-    }
-    EXPECT_IN_CHILD(!was_empty);
-
-    state->go = true;
-    EXPECT_IN_CHILD(wait_for_status(tree, [](const auto& c) { return c.tree_empty; }));
   });
 }
 
