@@ -54,7 +54,7 @@ class Process {
 
  private:
   pid_t wait_for_start();
-  pid_t start_command(const ExecArguments& command);
+  os::TreeSpec start_command(const ExecArguments& command);
   bool open_descriptors();
   void detach();
   void deferred_setup();
@@ -88,14 +88,10 @@ void Process::run(const ExecArguments& command) {
   // The guard of a joined run keeps kJoinedName, so that the outer run waits for it.
   if (!spec_.joined) ::prctl(PR_SET_NAME, kProcessName);
 
-  const pid_t main = start_command(command);
-  if (main > 0) {
+  const os::TreeSpec tree = start_command(command);
+  if (tree.main > 0) {
     // The Enforcer is static, because its lists are large and the stack may be small (ulimit -s).
     alignas(Enforcer) static std::array<std::byte, sizeof(Enforcer)> memory;
-    const os::TreeSpec tree{.main = main,
-                            .own_group = spec_.own_group,
-                            .member_name = kJoinedName,
-                            .guard_name = kProcessName};
     const core::StopSequence sequence(spec_.kill_after, spec_.kill_margin + core::kKillTimeout,
                                       spec_.leftover);
     const auto listener = [this](const Event& event) { report(event); };
@@ -133,12 +129,12 @@ pid_t Process::wait_for_start() {
   }
 }
 
-/// Starts COMMAND and tells the runner the result. Returns its pid, or 0 if it was not started.
-pid_t Process::start_command(const ExecArguments& command) {
+/// Starts COMMAND and tells the runner the result. Returns its tree, which is empty on failure.
+os::TreeSpec Process::start_command(const ExecArguments& command) {
   // Open the descriptors first, so that nothing can fail once COMMAND is running.
   if (!open_descriptors()) {
     send({.type = Event::Type::start_failed, .number = errno});
-    return 0;
+    return {};
   }
 
   const pid_t group = wait_for_start();
@@ -156,19 +152,22 @@ pid_t Process::start_command(const ExecArguments& command) {
   switch (result.status) {
     case os::SpawnStatus::started:
       send({.type = Event::Type::started, .pids = {result.pid}});
-      return result.pid;
+      return {.main = result.pid,
+              .group = group,
+              .member_name = kJoinedName,
+              .guard_name = kProcessName};
     case os::SpawnStatus::too_late:
       send({.type = Event::Type::declined});
-      return 0;
+      return {};
     case os::SpawnStatus::exec_failed:
       send({.type = Event::Type::exec_failed, .number = result.error});
-      return 0;
+      return {};
     case os::SpawnStatus::cgroup_refused:
       send({.type = Event::Type::cgroup_refused, .number = result.error});
-      return 0;
+      return {};
     case os::SpawnStatus::fork_failed:
       send({.type = Event::Type::start_failed, .number = result.error});
-      return 0;
+      return {};
   }
   RR_UNREACHABLE();
 }

@@ -34,12 +34,12 @@ std::vector<pid_t> children_except(std::span<const pid_t> ours) {
   return children;
 }
 
-/// Sends `signal`, then SIGCONT so that a stopped process can handle it. Returns false on EPERM.
-template <class Send>
-bool send_and_continue(int signal, const Send& send) {
-  const bool allowed = send(signal) == 0 || errno != EPERM;
-  if (signal != SIGSTOP && signal != SIGCONT && signal != SIGKILL) send(SIGCONT);
-  return allowed;
+/// Whether the process is called `expected`; false if that is nullptr.
+bool has_name(pid_t pid, const char* expected) {
+  if (expected == nullptr) return false;
+  char name[16];
+  process_name(pid, name);
+  return std::strcmp(name, expected) == 0;
 }
 
 }  // namespace
@@ -74,8 +74,8 @@ bool ForeignChildren::contains(pid_t pid) const {
 
 ProcessTree::ProcessTree(const TreeSpec& spec)
     : main_(spec.main),
-      session_(spec.main == 0 ? 0 : ::getsid(spec.main)),
-      group_(spec.main != 0 && spec.own_group ? ::getpgid(spec.main) : 0),
+      session_(spec.main == 0 ? 0 : ::getsid(0)),
+      group_(spec.group),
       foreign_children_(spec.foreign_children),
       member_name_(spec.member_name),
       guard_name_(spec.guard_name),
@@ -85,11 +85,21 @@ ProcessTree::ProcessTree(const TreeSpec& spec)
   RR_ASSERT(main_ == 0 || main_ > 1);
 }
 
-/// COMMAND's process group, or 0 if the ID may have been reused. The ID is reserved while COMMAND
-/// is a member, even as a zombie.
+/// COMMAND's process group, if it is the one created for it or one that it has created; else 0. The
+/// ID is reserved while COMMAND is a member, even as a zombie.
 pid_t ProcessTree::own_group() const {
   if (group_ <= 1 || main_reaped_) return 0;
-  return ::getpgid(main_) == group_ ? group_ : 0;
+  const pid_t group = ::getpgid(main_);
+  return group == group_ || group == main_ ? group : 0;
+}
+
+/// Whether a listed process in `group` has a listed parent that is not in it.
+bool ProcessTree::has_parent_outside(pid_t group) {
+  return std::ranges::any_of(members(), [group](const Member& member) {
+    if (member.parent == nullptr || member.nested) return false;
+    const pid_t parents = ::getpgid(member.parent->pid);
+    return parents > 0 && parents != group && ::getpgid(member.pid) == group;
+  });
 }
 
 bool ProcessTree::in_session(pid_t pid) const {
@@ -100,25 +110,30 @@ bool ProcessTree::in_session(pid_t pid) const {
   // A session from gather() counts only after COMMAND's exit; until then COMMAND has to end it.
   if (recorded && (main_exit_ || main_reaped_)) return true;
 
-  if (member_name_ == nullptr) return false;
-  char name[16];
-  process_name(pid, name);
-  return std::strcmp(name, member_name_) == 0;
+  return has_name(pid, member_name_);
 }
 
-/// Returns whether the list may be truncated.
-bool ProcessTree::add_children_of(pid_t parent) {
-  const std::size_t found = children_of(parent, children_.data(), children_.size(), listing_);
-  for (std::size_t i = 0; i < found && count_ < kCapacity; ++i) {
-    members_[count_++] = {children_[i], parent};
-  }
+/// Appends a process to the listing, unless that is full.
+void ProcessTree::add(pid_t pid, Member* parent) {
+  if (count_ == kCapacity) return;
+  Member& member = members_[count_++];
+  member = {};
+  member.pid = pid;
+  member.parent = parent;
+}
+
+/// `parent` is nullptr for this process. Returns whether the list may be truncated.
+bool ProcessTree::add_children_of(Member* parent) {
+  const pid_t pid = parent != nullptr ? parent->pid : ::getpid();
+  const std::size_t found = children_of(pid, children_.data(), children_.size(), listing_);
+  for (const pid_t child : std::span(children_).first(found)) add(child, parent);
   return found == children_.size();
 }
 
 /// Returns whether the list may be truncated.
 bool ProcessTree::list_children() {
   count_ = 0;
-  const bool more = add_children_of(::getpid());
+  const bool more = add_children_of(nullptr);
   if (foreign_children_ == nullptr) return more;
   const auto is_foreign = [this](pid_t pid) { return foreign_children_->contains(pid); };
   count_ -= std::ranges::remove_if(members(), is_foreign, &Member::pid).size();
@@ -167,7 +182,7 @@ bool ProcessTree::walk(const Visit& visit) {
   for (std::size_t next = 0; next < count_; ++next) {
     if (!visit(members_[next])) break;
     if (listing_ == Listing::by_kernel && generation < kMaxGenerations) {
-      add_children_of(members_[next].pid);
+      add_children_of(&members_[next]);
     }
     if (next + 1 == generation_end) {
       generation_end = count_;
@@ -181,9 +196,9 @@ void ProcessTree::list_all() {
   walk([](const Member&) { return true; });
 }
 
-bool ProcessTree::listed(pid_t pid) const {
-  return std::any_of(members_.begin(), members_.begin() + static_cast<std::ptrdiff_t>(count_),
-                     [pid](const Member& one) { return one.pid == pid; });
+ProcessTree::Member* ProcessTree::find(pid_t pid) {
+  const auto found = std::ranges::find(members(), pid, &Member::pid);
+  return found != members().end() ? &*found : nullptr;
 }
 
 /// Scans all processes until no new member is found. Two passes usually suffice, because children
@@ -193,26 +208,45 @@ void ProcessTree::add_by_scan() {
   do {
     before = count_;
     for_each_process([this](pid_t pid) {
-      const pid_t parent = process_stat(pid).parent;
-      if (count_ < kCapacity && listed(parent) && !listed(pid)) members_[count_++] = {pid, parent};
+      Member* const parent = find(process_stat(pid).parent);
+      if (parent != nullptr && find(pid) == nullptr) add(pid, parent);
     });
   } while (count_ > before);
 }
 
-/// Sends `signal` to `member`. Returns false only if it exists and permission is denied.
-bool ProcessTree::deliver(const Member& member, int signal) const {
-  const auto kill = [&member](int number) { return ::kill(member.pid, number); };
-  if (member.pid <= 1) return true;
-  if (member.parent == ::getpid()) return send_and_continue(signal, kill);
+/// Whether the PID of `member` belongs to a process of the tree. The first call checks the parent,
+/// and must follow the call for that. Later calls check the start time, because the parent may have
+/// died, and in another PID namespace (nsenter(1)) its children are not reparented to this process.
+bool ProcessTree::identify(Member& member) {
+  if (member.parent == nullptr) return true;
 
-  const UniqueFd pidfd(static_cast<int>(::syscall(SYS_pidfd_open, member.pid, 0)));
-  // The PID may have been reused since it was listed, so check again after opening the pidfd.
-  const pid_t parent = process_stat(member.pid).parent;
-  if (parent != member.parent && parent != ::getpid()) return true;
-  if (!pidfd) return send_and_continue(signal, kill);  // a kernel without pidfds
-  return send_and_continue(signal, [&pidfd](int number) {
-    return static_cast<int>(::syscall(SYS_pidfd_send_signal, pidfd.get(), number, nullptr, 0));
-  });
+  const std::uint64_t failures = failed_read_count();
+  const ProcessStat stat = process_stat(member.pid);
+  // Keep the previous result if /proc is unreadable. Skipping a parent would break invariant (1).
+  if (failed_read_count() != failures) return member.identified;
+  if (member.identified) return stat.state != 0 && stat.start_time == member.start_time;
+
+  const Member& parent = *member.parent;
+  const bool is_parent_ours = parent.identified || parent.parent == nullptr;
+  member.identified = (is_parent_ours && stat.parent == parent.pid) || stat.parent == ::getpid();
+  member.start_time = stat.start_time;
+  return member.identified;
+}
+
+/// Sends `signal` to `member`. Returns false only if it exists and permission is denied.
+bool ProcessTree::deliver(Member& member, int signal) {
+  if (member.pid <= 1) return true;
+
+  // Open the pidfd before the check, so that the PID cannot be reused in between. A direct child
+  // needs none, and old kernels have none.
+  UniqueFd pidfd;
+  if (member.parent != nullptr)
+    pidfd.reset(static_cast<int>(::syscall(SYS_pidfd_open, member.pid, 0)));
+  if (!identify(member)) return true;
+
+  const long result = pidfd ? ::syscall(SYS_pidfd_send_signal, pidfd.get(), signal, nullptr, 0)
+                            : ::kill(member.pid, signal);
+  return result == 0 || errno != EPERM;
 }
 
 void ProcessTree::signal_main(int signal) {
@@ -226,65 +260,108 @@ void ProcessTree::signal_main(int signal) {
   if (!main_reaped_) ::kill(main_, signal);
 }
 
-/// Removes the guards of nested runs and their descendants from the list.
-void ProcessTree::exclude_nested_runs() {
-  std::array<pid_t, 16> guards{};
-  std::size_t found = 0;
-  for (const Member& member : members()) {
-    if (found == guards.size()) break;
-    // Skip processes that are not session leaders, because every guard is one.
-    if (guard_name_ == nullptr || ::getsid(member.pid) != member.pid) continue;
-    char name[16];
-    process_name(member.pid, name);
-    const bool is_guard = std::strcmp(name, guard_name_) == 0 ||
-                          (member_name_ != nullptr && std::strcmp(name, member_name_) == 0);
-    if (is_guard) guards[found++] = member.pid;
+/// The guard of a joined run has the same name as its runner, which is its parent.
+bool ProcessTree::is_nested_guard(const Member& member) const {
+  if (has_name(member.pid, guard_name_)) return true;
+  return member.parent != nullptr && has_name(member.pid, member_name_) &&
+         has_name(member.parent->pid, member_name_);
+}
+
+/// Lists and identifies the whole tree. That must precede the first signal: a dying process orphans
+/// its children, and a handler may start a cleanup, which must not be signalled.
+///
+/// Returns the first member of a linked list in depth-first order. Younger siblings come first, so
+/// that the reader of a pipeline gets the signal before the writer's death looks like EOF to it.
+ProcessTree::Member* ProcessTree::list_recipients() {
+  constexpr int kListings = 3;
+  Member* first = nullptr;
+  for (int listing = 0; listing < kListings; ++listing) {
+    const std::uint64_t failures = failed_read_count();
+    list_all();
+
+    first = nullptr;
+    const Member* previous_parent = nullptr;
+    for (Member& member : members()) {
+      Member* const parent = member.parent;
+      member.next = std::exchange(parent != nullptr ? parent->next : first, &member);
+      if (parent == nullptr) continue;
+
+      identify(member);
+      // Only a process with children can be a guard that matters, and one check of it suffices.
+      if (std::exchange(previous_parent, parent) != parent && !parent->nested)
+        parent->nested = is_nested_guard(*parent);
+      member.nested = parent->nested;
+    }
+    if (failed_read_count() == failures) break;
+  }
+  return first;
+}
+
+/// Signals COMMAND's process group with one kill(), which cannot race with fork, and then all other
+/// members individually.
+void ProcessTree::signal_members(int signal, bool session_only) {
+  if (signal == SIGKILL) return kill_members(session_only);
+
+  Member* const first = list_recipients();
+  pid_t group = own_group();
+  if (group != 0 && has_parent_outside(group)) group = 0;
+
+  const auto signal_group_or_main = [this, group](int number) {
+    if (group == 0) return signal_main(number);
+    ::kill(-group, number);
+  };
+  // Nested runs forward the signal to their trees themselves, except for SIGSTOP and SIGCONT.
+  const bool skips_nested = signal != SIGSTOP && signal != SIGCONT;
+  const auto needs_own_signal = [&](const Member& member) {
+    if (member.pid == main_ || (member.nested && skips_nested)) return false;
+    if (group != 0 && ::getpgid(member.pid) == group) return false;
+    return !session_only || in_session(member.pid);
+  };
+
+  if (signal != SIGCONT) {
+    signal_group_or_main(signal);
+    for (Member* member = first; member != nullptr; member = member->next) {
+      if (needs_own_signal(*member)) deliver(*member, signal);
+    }
   }
 
-  for (const pid_t guard : std::span(guards).first(found)) {
-    const auto is_guarded = [guard](pid_t pid) { return descends_from(pid, guard); };
-    count_ -= std::ranges::remove_if(members(), is_guarded, &Member::pid).size();
+  if (signal != SIGSTOP) {
+    for (std::size_t i = count_; i-- > 0;) {
+      if (needs_own_signal(members_[i])) deliver(members_[i], SIGCONT);
+    }
+    signal_group_or_main(SIGCONT);
   }
 }
 
-/// Signals COMMAND's process group with one kill(), which cannot race with fork, and all other
-/// members individually.
-void ProcessTree::signal_members(int signal, bool session_only) {
+/// Stops only COMMAND's process group and the guards of nested runs beforehand. Any other group
+/// with a stopped member would get SIGHUP and SIGCONT from the kernel once we kill its parent, and
+/// a script that traps SIGHUP would then continue without its child.
+void ProcessTree::kill_members(bool session_only) {
+  // Stop the process group first, because a fork storm would slow down the listing.
   const pid_t group = own_group();
-  // List first, and signal COMMAND last: its exit reparents its children, which a listing may miss.
-  list_all();
+  if (group != 0) ::kill(-group, SIGSTOP);
+  Member* const first = list_recipients();
 
-  // Skip the trees of nested runs, because those runs forward the signal themselves. They cannot do
-  // so for SIGKILL, SIGSTOP and SIGCONT.
-  const bool never_forwarded = signal == SIGKILL || signal == SIGSTOP || signal == SIGCONT;
-  if (!never_forwarded) exclude_nested_runs();
-  for (const Member& member : members()) {
-    const pid_t pid = member.pid;
-    const bool signalled_last = pid == main_ || (group != 0 && ::getpgid(pid) == group);
-    if (signalled_last) continue;
-    if (!session_only || in_session(pid)) deliver(member, signal);
-  }
+  // A guard whose runner dies signals its tree, which would interrupt a step of a script's cleanup.
+  const auto signal_nested_guards = [this](int signal) {
+    for (Member& member : members()) {
+      if (member.nested && is_nested_guard(member)) deliver(member, signal);
+    }
+  };
+  signal_nested_guards(SIGSTOP);
 
-  if (group != 0) {
-    send_and_continue(signal, [group](int number) { return ::kill(-group, number); });
-  } else {
-    send_and_continue(signal, [this](int number) {
-      signal_main(number);
-      return 0;
-    });
+  signal_main(SIGKILL);
+  for (Member* member = first; member != nullptr; member = member->next) {
+    if (!session_only || in_session(member->pid)) deliver(*member, SIGKILL);
   }
+  if (group != 0) ::kill(-group, SIGKILL);
+
+  // The guards outside the session have survived, and still have to stop their daemons.
+  if (session_only) signal_nested_guards(SIGCONT);
 }
 
 int ProcessTree::kill_all() {
-  if (!killed_) {
-    killed_ = true;
-    // Stop the process group first, because a fork storm would slow down the listing.
-    if (const pid_t group = own_group(); group != 0) ::kill(-group, SIGSTOP);
-    // In the first round, kill children before parents: if COMMAND has joined another PID namespace
-    // (nsenter(1)), orphans are reparented to that namespace's init instead of this process.
-    list_all();
-    while (count_ > 0) deliver(members_[--count_], SIGKILL);
-  }
+  if (!std::exchange(killed_, true)) kill_members(false);
 
   // Kill the process group with one call, which a concurrently forked child cannot escape.
   if (const pid_t group = own_group(); group != 0) ::kill(-group, SIGKILL);
@@ -292,7 +369,7 @@ int ProcessTree::kill_all() {
 
   int denied = 0;
   // Kill each process before listing its children, so that it cannot fork new ones.
-  walk([&](const Member& member) {
+  walk([&](Member& member) {
     if (!deliver(member, SIGKILL)) ++denied;
     return true;
   });
@@ -308,7 +385,7 @@ void ProcessTree::kill_newest_children() {
     const std::size_t found = newest_children(newest.data(), newest.size());
     for (std::size_t i = 0; i < found; ++i) {
       const bool foreign = foreign_children_ != nullptr && foreign_children_->contains(newest[i]);
-      if (!foreign) deliver({newest[i], ::getpid()}, SIGKILL);
+      if (!foreign) ::kill(newest[i], SIGKILL);
     }
     return;
   }
@@ -320,9 +397,9 @@ void ProcessTree::kill_newest_children() {
     if (foreign_children_ != nullptr && foreign_children_->contains(pid)) return;
     if (!stat.alive()) {
       if (ours && (pid != main_ || main_reaped_)) ::waitpid(pid, nullptr, WNOHANG);
-    } else if ((ours || listed(stat.parent)) && count_ < kCapacity) {
-      members_[count_++] = {pid, stat.parent};
-      deliver({pid, stat.parent}, SIGKILL);
+    } else if (Member* const parent = find(stat.parent); ours || parent != nullptr) {
+      add(pid, parent);
+      deliver(members().back(), SIGKILL);
     }
   });
 }
@@ -378,8 +455,10 @@ TreeStatus ProcessTree::tree_status() {
     return kTreeEnded;
   }
 
-  const bool complete = list_living_children();
-  const bool lists_main = !main_reaped_ && listed(main_);
+  const std::uint64_t failures = failed_read_count();
+  const auto was_readable = [failures] { return failed_read_count() == failures; };
+  const bool complete = list_living_children() && was_readable();
+  const bool lists_main = !main_reaped_ && find(main_) != nullptr;
   const std::size_t other_children = lists_main ? count_ - 1 : count_;
   const bool others = !complete || other_children > 0;
   if (!status.main_ended) return status;
@@ -388,12 +467,12 @@ TreeStatus ProcessTree::tree_status() {
     if (!main_reaped_) main_reaped_ = ::waitpid(main_, nullptr, WNOHANG) == main_;
     const bool has_child = has_children();
     // An empty listing may have missed a child, so confirm the end of the tree with ECHILD.
-    if ((!has_child && errno == ECHILD) || only_foreign_children_left()) return kTreeEnded;
-    // Report the tree as alive if a child could not be listed, as when the file table is full.
+    if (!has_child && errno == ECHILD) return kTreeEnded;
+    if (only_foreign_children_left() && was_readable()) return kTreeEnded;
     if (has_child && main_reaped_) return status;
   }
 
-  status.session_empty = !is_session_alive();
+  status.session_empty = !is_session_alive() && was_readable();
   return status;
 }
 
@@ -429,7 +508,7 @@ bool ProcessTree::is_session_alive() {
       if (!in_session(member.pid)) return true;
       found = is_alive(member.pid);
       // Note a member that has exited during the listing: it may have left a child that was missed.
-      if (!found && member.pid != main_ && member.parent == ::getpid()) member_exited_ = true;
+      if (!found && member.pid != main_ && member.parent == nullptr) member_exited_ = true;
       return !found;
     });
     alive = found || !complete || member_exited_ == true;

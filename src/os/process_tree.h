@@ -2,15 +2,22 @@
 // everything COMMAND starts remains a descendant even after daemonizing. ProcessTree does not
 // allocate, so it works under memory pressure.
 //
-// PID reuse: the PID of a direct child is reserved until this process reaps it. COMMAND is reaped
-// last, which also reserves its process group ID. Other descendants are signalled through a pidfd
-// after verifying their parent again.
+// Invariants
+// (1) A process gets a signal no later than its children. Otherwise a shell could see its child
+//     die, and run the next line of its script. Only SIGCONT goes in the opposite order, so that a
+//     parent does not find its child still stopped.
+// (2) No process outside the tree is signalled, even if a PID is reused. The PID of a direct child
+//     is reserved until this process reaps it. COMMAND is reaped last, which also reserves its
+//     process group ID. Other descendants are identified by their start time, which survives
+//     reparenting, and signalled through a pidfd.
+// (3) Processes that cannot be listed count as alive.
 #pragma once
 
 #include <sys/types.h>
 
 #include <array>
 #include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <optional>
 #include <span>
@@ -53,8 +60,8 @@ struct ChildExit {
 struct TreeSpec {
   /// COMMAND, a child of this process; 0 when it is unknown or already reaped.
   pid_t main = 0;
-  /// Whether COMMAND is in a different process group than this process.
-  bool own_group = false;
+  /// The process group that was created for COMMAND; 0 if it has inherited that of this process.
+  pid_t group = 0;
   /// Children to leave out of the tree, with their descendants, or nullptr. Must outlive the tree.
   const ForeignChildren* foreign_children = nullptr;
   /// Processes with this name count as part of COMMAND's session, even if they have left it.
@@ -75,6 +82,7 @@ struct TreeStatus {
 
 class ProcessTree {
  public:
+  /// This process must still be in the session in which it has started COMMAND.
   explicit ProcessTree(const TreeSpec& spec);
 
   /// Signals COMMAND. SIGCONT is sent only if COMMAND is stopped, so as not to trigger its handler.
@@ -110,7 +118,15 @@ class ProcessTree {
   // A process of the tree. It has no initializers, so that constructing the array touches no pages.
   struct Member {
     pid_t pid;
-    pid_t parent;
+    /// start_time is valid: see identify().
+    bool identified;
+    /// The guard of a nested run, or a descendant of one. Set by list_recipients().
+    bool nested;
+    std::uint64_t start_time;
+    /// An earlier entry of the listing; nullptr for a child of this process.
+    Member* parent;
+    /// The next recipient: see list_recipients().
+    Member* next;
   };
   // The most processes in one listing. Larger trees are handled in several passes.
   static constexpr std::size_t kCapacity = 8192;
@@ -122,18 +138,23 @@ class ProcessTree {
   template <class Visit>
   bool walk(const Visit& visit);
   void list_all();
+  Member* list_recipients();
   void signal_members(int signal, bool session_only);
-  void exclude_nested_runs();
+  void kill_members(bool session_only);
+  bool is_nested_guard(const Member& member) const;
   pid_t own_group() const;
-  bool add_children_of(pid_t parent);
+  bool has_parent_outside(pid_t group);
+  void add(pid_t pid, Member* parent);
+  bool add_children_of(Member* parent);
   void add_by_scan();
-  bool listed(pid_t pid) const;
+  Member* find(pid_t pid);
   bool only_foreign_children_left();
   void kill_newest_children();
   bool in_session(pid_t pid) const;
   bool is_alive(pid_t pid) const;
   bool is_session_alive();
-  bool deliver(const Member& member, int signal) const;
+  static bool identify(Member& member);
+  static bool deliver(Member& member, int signal);
 
   const pid_t main_;
   /// COMMAND's initial session; it may call setsid() later.

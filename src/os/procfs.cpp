@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cerrno>
 #include <charconv>
 #include <cstring>
 #include <string_view>
@@ -40,6 +41,7 @@ class Path {
 };
 
 UniqueFd private_procfs;
+std::uint64_t failed_reads = 0;
 
 /// The base of procfs paths: the private mount if there is one, otherwise "/proc".
 struct Root {
@@ -63,7 +65,8 @@ Path children_path(pid_t pid, pid_t thread) {
 
 std::size_t read_file(const Path& path, char* text, std::size_t size) {
   const UniqueFd file(::openat(get_root().base, path.data(), O_RDONLY | O_CLOEXEC));
-  const ssize_t got = file ? ::read(file.get(), text, size - 1) : 0;
+  const ssize_t got = file ? ::read(file.get(), text, size - 1) : -1;
+  if (got < 0) count_failed_read();
   const std::size_t length = got > 0 ? static_cast<std::size_t>(got) : 0;
   text[length] = '\0';
   return length;
@@ -81,13 +84,15 @@ ProcessStat parse_stat(const char* text) {
   const char* const name_end = std::strrchr(text, ')');
   if (name_end == nullptr || name_end[1] == '\0' || name_end[2] == '\0') return {};
 
-  // Field 3 is the state, 4 the parent and 20 the number of threads.
+  // Field 3 is the state, 4 the parent, 20 the number of threads and 22 the start time.
   std::string_view rest = name_end + 2;
   ProcessStat stat;
   stat.state = take_field(rest, " ").front();
   stat.parent = parse_integer<pid_t>(take_field(rest, " ")).value_or(0);
   for (int field = 5; field < 20; ++field) take_field(rest, " ");
   stat.threads = parse_integer<int>(take_field(rest, " ")).value_or(0);
+  take_field(rest, " ");
+  stat.start_time = parse_integer<std::uint64_t>(take_field(rest, " ")).value_or(0);
   return stat;
 }
 
@@ -114,12 +119,13 @@ UniqueFd mount_procfs() {
 template <class Visit>
 void for_each_number_of(int base, const char* path, const Visit& visit) {
   const UniqueFd file(::openat(base, path, O_RDONLY | O_CLOEXEC));
-  if (!file) return;
+  if (!file) return count_failed_read();
 
   std::array<char, 4096> text;
   pid_t number = 0;
   for (;;) {
     const ssize_t got = ::read(file.get(), text.data(), text.size());
+    if (got < 0) count_failed_read();
     if (got <= 0) return;
     for (ssize_t i = 0; i < got; ++i) {
       const char c = text[static_cast<std::size_t>(i)];
@@ -142,6 +148,14 @@ bool prepare_procfs() {
 
 int private_procfs_fd() {
   return private_procfs.get();
+}
+
+std::uint64_t failed_read_count() {
+  return failed_reads;
+}
+
+void count_failed_read() {
+  if (errno != ENOENT && errno != ESRCH && errno != EACCES && errno != EPERM) ++failed_reads;
 }
 
 std::size_t read_numbers(int base, const char* path, pid_t* numbers, std::size_t capacity) {

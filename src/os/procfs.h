@@ -24,12 +24,20 @@ bool prepare_procfs();
 /// The descriptor of the private procfs, which callers must keep open; -1 if /proc is used.
 int private_procfs_fd();
 
+/// How often a read below has failed for a reason other than a missing or hidden process, such as a
+/// full file table. A result that was obtained while this number rose may omit processes.
+std::uint64_t failed_read_count();
+/// Counts the failure in errno, if it is of that kind.
+void count_failed_read();
+
 struct ProcessStat {
   pid_t parent = 0;
   /// As in ps: R, S, D, T, Z…; 0 when there is no such process.
   char state = 0;
 
   int threads = 0;
+  /// In clock ticks since boot. It distinguishes the processes that have had the same PID.
+  std::uint64_t start_time = 0;
 
   /// Whether any thread runs. A process whose main thread has exited is shown as a zombie even so.
   bool alive() const { return state != 0 && state != 'X' && (state != 'Z' || threads > 1); }
@@ -42,11 +50,12 @@ ProcessStat process_stat(pid_t pid);
 template <class Visit>
 void for_each_entry_in(int base, const char* directory, const Visit& visit) {
   const UniqueFd opened(::openat(base, directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  if (!opened) return;
+  if (!opened) return count_failed_read();
 
   alignas(dirent64) std::array<char, 2048> entries;
   for (;;) {
     const long got = ::syscall(SYS_getdents64, opened.get(), entries.data(), entries.size());
+    if (got < 0) count_failed_read();
     if (got <= 0) return;
     for (long at = 0; at < got;) {
       const auto* entry = reinterpret_cast<const dirent64*>(entries.data() + at);

@@ -50,7 +50,13 @@ void arm_exec_timeout(std::int64_t kill_at_ns) {
     *spec.missed |= parents & ~pending_signals();
   }
 
-  if (spec.group > 0) ::setpgid(0, spec.group);
+  // The group no longer exists if its creator has died. Do not run in the caller's group instead.
+  if (spec.group > 0 && ::setpgid(0, spec.group) != 0) {
+    result->error = errno;
+    result->status = SpawnStatus::fork_failed;
+    ::_exit(71);
+  }
+
   ::prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0);
   // Exit if the parent has died before prctl(). Compare with its PID rather than 1: a subreaper may
   // have adopted this process, and the parent may itself be PID 1.

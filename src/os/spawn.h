@@ -35,7 +35,7 @@ enum class SpawnStatus {
   too_late,        ///< latest_start had passed; nothing was run
   exec_failed,     ///< error: errno
   cgroup_refused,  ///< error: errno; joining the cgroup failed and nothing was run
-  fork_failed,     ///< error: errno
+  fork_failed,     ///< error: errno of fork, or of joining the process group
 };
 
 struct SpawnResult {

@@ -41,7 +41,7 @@ TEST_CASE("fork-and-exit loops that change sessions are killed") {
         sleep_forever();
       });
       EXPECT_IN_CHILD(wait_until([&] { return state->go && state->forks > 200; }));
-      ProcessTree tree({.main = main, .own_group = own_group});
+      ProcessTree tree({.main = main, .group = own_group ? main : 0});
       EXPECT_IN_CHILD(kill_until_empty(tree));
       EXPECT_IN_CHILD(boot_now() < end);
       EXPECT_IN_CHILD(has_no_children());

@@ -103,7 +103,8 @@ void end_all(ProcessTree& tree) {
 template <class Send>
 void expect_counts(bool own_group, const Send& send, const std::string& expected) {
   const test::Shared<Members> members;
-  ProcessTree tree({.main = start_members(*members, own_group), .own_group = own_group});
+  const pid_t main = start_members(*members, own_group);
+  ProcessTree tree({.main = main, .group = own_group ? main : 0});
   send(tree);
   const std::string got = counts(*members);
   EXPECT_IN_CHILD(got == expected);

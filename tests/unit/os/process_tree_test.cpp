@@ -87,7 +87,7 @@ TEST_CASE("every kind of descendant is killed with either listing method") {
         register_and_sleep(state, 8);
       });
       EXPECT_IN_CHILD(wait_until([&] { return state.all_started(9); }));
-      ProcessTree tree({.main = main, .own_group = own_group, .listing = listing});
+      ProcessTree tree({.main = main, .group = own_group ? main : 0, .listing = listing});
       const std::set<pid_t> alive = list_alive(tree);
       EXPECT_IN_CHILD(alive.size() == 9);
       for (std::size_t i = 0; i < 9; ++i) EXPECT_IN_CHILD(alive.contains(state.pids[i]));
@@ -178,7 +178,7 @@ TEST_CASE("the main process is not reaped while other descendants are alive") {
       wait_or_exit([&] { return state->all_started(1); });
       ::_exit(5);
     });
-    ProcessTree tree({.main = main, .own_group = true});
+    ProcessTree tree({.main = main, .group = main});
     EXPECT_IN_CHILD(wait_for_status(tree, [](const auto& c) { return c.main_ended; }));
     for (int i = 0; i < 10; ++i) {
       const TreeStatus status = tree.tree_status();
@@ -280,7 +280,8 @@ TEST_CASE("signalling an empty tree does nothing") {
 
 TEST_CASE("the main process and its group are not signalled after it is reaped") {
   in_child([] {
-    ProcessTree tree({.main = fork_and_run([] { ::setpgid(0, 0); }), .own_group = true});
+    const pid_t main = fork_and_run([] { ::setpgid(0, 0); });
+    ProcessTree tree({.main = main, .group = main});
     EXPECT_IN_CHILD(wait_for_status(tree, [](const auto& c) { return c.tree_empty; }));
     EXPECT_IN_CHILD(tree.main_reaped());
     // An accidental kill(-1) or kill(0) would kill the test.
