@@ -295,14 +295,10 @@ void Lease::on(const Release& release) {
     keep_until = std::min(release.keep_until, current_.renewal.hold_until());
   }
 
-  std::optional<RunEnd> end = release.end;
-  if (end) {
-    end->lost_lock = state_ == State::lost && end->verdict.ending != Ending::lost;
-    occurrence_.finish_start(context_, current_.replies, end->verdict);
-  }
+  if (release.end) occurrence_.finish_start(context_, current_.replies, release.end->verdict);
 
   state_ = State::releasing;
-  current_.release.end_run(end, keep_until);
+  current_.release.end_run(release.end, keep_until);
   // Wait for slow servers for up to a tenth of the run time, so that short runs are not delayed.
   const Duration run_time = now() - current_.replies.began();
   current_.release.begin(context_, occurrence_, now() + release.limit,

@@ -18,8 +18,8 @@ struct RunConfig {
 
 using RunInput = std::variant<Begin, ServerLink, ServerReply, Notified, ClockJumped, Started,
                               ExecFailed, StartDeclined, StartFailed, CommandEnded, ProcessesEnded,
-                              StopDeadlineReached, Unkillable, GuardDied, CommandStopped,
-                              CommandContinued, Resumed, SignalArrived, Tick>;
+                              StopDeadlineReached, MaxRunReached, Unkillable, GuardDied,
+                              CommandStopped, CommandContinued, Resumed, SignalArrived, Tick>;
 
 /// The caller performs the alternatives from Send to Finish; the others report what has happened.
 using RunEffect = std::variant<Send, Spawn, Publish, StopTree, Forward, AdoptDescendants,

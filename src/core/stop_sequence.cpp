@@ -42,6 +42,14 @@ void StopSequence::on(const GuardTick& tick) {
     past_stop_deadline_ = true;
     effects_.push_back(StopEffect::report_stop_deadline);
     stop_by(kill_deadline(tick.deadlines));
+    max_run_at_ = TimePoint::never();
+  }
+
+  const bool reaches_max_run = max_run_at_ <= now_ && state_ != State::killing;
+  if (reaches_max_run) {
+    effects_.push_back(StopEffect::report_max_run);
+    stop_by(now_ + grace_);
+    max_run_at_ = TimePoint::never();
   }
 
   switch (state_) {
@@ -53,7 +61,7 @@ void StopSequence::on(const GuardTick& tick) {
         unkillable_at_ = unkillable_from_now();
         state_ = State::killing;
         kill(StopEffect::kill_tree);
-      } else if (crosses_now) {
+      } else if (crosses_now || reaches_max_run) {
         effects_.push_back(StopEffect::signal_tree);
       } else if (state_ == State::ending_leftovers) {
         end_leftovers();
@@ -81,16 +89,14 @@ void StopSequence::keep_killing(StopEffect effect) {
 }
 
 void StopSequence::on(const StopTree& stop) {
-  if (state_ == State::killing) return;
-  stop_by(stop.kill);
-  // With a zero grace period only SIGKILL is sent.
-  if (stop.signal && stop.kill > now_) effects_.push_back(StopEffect::signal_tree);
+  if (state_ != State::killing) stop_by(stop.kill);
 }
 
 void StopSequence::on(const RunnerGone&) {
   if (state_ == State::killing) return;
   if (!past_stop_deadline_ && grace_ > Duration()) effects_.push_back(StopEffect::signal_tree);
   stop_by(now_ + grace_);
+  max_run_at_ = TimePoint::never();
 }
 
 void StopSequence::on(const TreeStatus& status) {
@@ -116,6 +122,8 @@ void StopSequence::on(const KillLeadTime& lead_time) {
 
 void StopSequence::handle_leftovers() {
   if (leftovers_since_.is_never()) leftovers_since_ = now_;
+  if (leftover_ == Leftover::release) max_run_at_ = TimePoint::never();
+
   const Duration delay = leftover_ == Leftover::wait ? kWaitReportDelay : kLeftoverDelay;
   if (now_ - leftovers_since_ < delay || leftovers_reported_) return;
 
@@ -164,12 +172,13 @@ TimePoint StopSequence::wakeup(const Deadlines& deadlines) const {
   switch (state_) {
     case State::ending_leftovers: {
       const TimePoint next = std::max(leftovers_kill_at_, next_round_);
-      return std::min({deadlines.stop, kill_deadline(deadlines), next, unkillable_at_});
+      return std::min(
+          {deadlines.stop, kill_deadline(deadlines), next, unkillable_at_, max_run_at_});
     }
     case State::guarding:
     case State::stopping: {
       const TimePoint kill = std::min(kill_at_, kill_deadline(deadlines));
-      return past_stop_deadline_ ? kill : std::min(kill, deadlines.stop);
+      return past_stop_deadline_ ? kill : std::min({kill, deadlines.stop, max_run_at_});
     }
     case State::killing:
       return std::min(next_round_, unkillable_at_);

@@ -28,11 +28,10 @@ enum class Leftover {
 struct GuardTick {
   Deadlines deadlines;
 };
-/// Stop the tree now and kill it at `kill` at the latest. Caused by --max-run, or by a signal with
-/// an explicit --kill-after (`signal` is then false, because that signal is forwarded separately).
+/// Wait for the whole tree, and kill it at `kill`. Caused by a signal with an explicit
+/// --kill-after; that signal is forwarded separately.
 struct StopTree {
   TimePoint kill;
-  bool signal = true;
 };
 /// The runner has died, so no further deadlines will be published.
 struct RunnerGone {};
@@ -61,6 +60,7 @@ enum class StopEffect {
   signal_tree,           ///< stop signal and CONT to the tree
   kill_tree,             ///< SIGKILL to the tree, then a TreeStatus; repeated until it is empty
   report_stop_deadline,  ///< from now on a renewal cannot cancel the stop
+  report_max_run,        ///< the tree is being stopped because of --max-run
   report_unkillable,     ///< a process survived SIGKILL past the timeout; the guard gives up
   finish,                ///< no process is left to supervise
 };
@@ -94,10 +94,12 @@ class StopSequence {
     over,
   };
 
-  /// `grace`: from the stop signal to SIGKILL, if the runner has died or leftovers are killed.
+  /// `grace`: from the stop signal to SIGKILL, unless a deadline determines that.
   /// `kill_timeout`: from the first SIGKILL until survivors are reported as unkillable.
-  StopSequence(Duration grace, Duration kill_timeout, Leftover leftover = Leftover::wait)
-      : grace_(grace), kill_timeout_(kill_timeout), leftover_(leftover) {}
+  /// `max_run_at`: the end of --max-run.
+  StopSequence(Duration grace, Duration kill_timeout, Leftover leftover = Leftover::wait,
+               TimePoint max_run_at = TimePoint::never())
+      : grace_(grace), kill_timeout_(kill_timeout), leftover_(leftover), max_run_at_(max_run_at) {}
 
   [[nodiscard]] StopEffects step(TimePoint now, const StopInput& input);
   /// When the next GuardTick is due, given the current deadlines.
@@ -127,6 +129,7 @@ class StopSequence {
   const Duration grace_;
   const Duration kill_timeout_;
   const Leftover leftover_;
+  TimePoint max_run_at_;  ///< never() once it has passed or no longer applies
   State state_ = State::guarding;
   TimePoint now_ = TimePoint::past();
   Duration kill_lead_time_;          ///< see KillLeadTime

@@ -13,6 +13,9 @@ constexpr Duration kReleaseTimeout = Duration::seconds(2);
 /// The time for the release after a loss or a signal; keys that are not released in time expire.
 constexpr Duration kShortReleaseTimeout = Duration::seconds(1);
 constexpr Duration kKeepTimeout = Duration::seconds(10);
+/// A HUP counts as a request to terminate only if the run fails within this time. Otherwise it has
+/// asked for a reload.
+constexpr Duration kHangupWindow = Duration::seconds(10);
 
 Ending ending_of(const GaveUp& gave_up) {
   switch (gave_up.why) {
@@ -176,8 +179,13 @@ void Supervision::on(const CommandEnded& ended) {
   }
 }
 
-void Supervision::on(const ProcessesEnded&) {
+void Supervision::on(const ProcessesEnded& ended) {
   if (!has_command()) return;
+  ended_at_ = std::min(ended.at, now_);
+  // If the guard was delayed too, the processes may have outlived the lease unnoticed.
+  if (ended_at_ >= valid_until_ && !unlocked_ && !config_.outlives_lease) lost_ = true;
+  ended_under_lease_ = !lost_ && ended_at_ < valid_until_;
+
   if (lost_) {
     release({.ending = Ending::lost}, kShortReleaseTimeout);
   } else if (max_run_reached_) {
@@ -195,6 +203,13 @@ void Supervision::on(const ProcessesEnded&) {
 void Supervision::on(const StopDeadlineReached&) {
   if (!has_command()) return;
   lost_ = true;
+  if (state_ == State::running) state_ = State::stopping;
+}
+
+void Supervision::on(const MaxRunReached&) {
+  if (!has_command()) return;
+  max_run_reached_ = true;
+  max_run_at_ = now_;
   if (state_ == State::running) state_ = State::stopping;
 }
 
@@ -218,12 +233,6 @@ void Supervision::on(const Tick&) {
     guard_killed_ = true;
     effects_.emplace_back(KillGuard{});
   }
-
-  if (max_run_reached_ || max_run_at_ > now_) return;
-  max_run_reached_ = true;
-  if (state_ != State::running) return;
-  state_ = State::stopping;
-  stop_tree(/*signal=*/true);
 }
 
 /// The guard gets half of the kill margin after the lease's kill deadline, and the runner the other
@@ -231,27 +240,25 @@ void Supervision::on(const Tick&) {
 TimePoint Supervision::guard_overdue_at() const {
   if (!has_command() || guard_killed_ || state_ == State::killing) return TimePoint::never();
   if (!started_) return std::min(start_by_, deadlines_.stop);
+
+  const TimePoint kill = std::min(requested_kill_at_, max_run_at_ + config_.timing.kill_after);
   return std::min(deadlines_.kill + config_.timing.kill_margin / 2,
-                  requested_kill_at_ + config_.timing.kill_margin + kGuardTimeout);
+                  kill + config_.timing.kill_margin + kGuardTimeout);
 }
 
 /// The sender of the signal, such as a shutdown, is waiting. It should not have to wait for the
 /// minutes that --ttl auto has added to the lease.
 TimePoint Supervision::abandon_at() const {
-  const bool is_awaited = state_ == State::releasing && (signalled_in_release_ || got_sighup_);
-  return is_awaited ? default_release_end_ : TimePoint::never();
-}
-
-void Supervision::stop_tree(bool signal) {
-  const TimePoint kill = now_ + config_.timing.kill_after;
-  requested_kill_at_ = std::min(requested_kill_at_, kill);
-  effects_.emplace_back(StopTree{.kill = kill, .signal = signal});
+  if (state_ != State::releasing) return TimePoint::never();
+  const bool ended_by_hangup = !verdict_.is_success() && ended_at_ < sighup_at_ + kHangupWindow;
+  return signalled_in_release_ || ended_by_hangup ? default_release_end_ : TimePoint::never();
 }
 
 void Supervision::release(Verdict verdict, Duration limit) {
   if (unlocked_) return finish(verdict);
 
   verdict_ = verdict;
+  ended_at_ = std::min(ended_at_, now_);
   // A signal that interrupted the run counts as the first, so the next one abandons the release.
   signalled_in_release_ = verdict.ending == Ending::interrupted;
   state_ = State::releasing;
@@ -268,7 +275,11 @@ void Supervision::release(Verdict verdict, Duration limit) {
 
   // The history records a COMMAND that failed to start, but not one that a signal cancelled.
   std::optional<RunEnd> end;
-  if (verdict.ending != Ending::interrupted) end = {.verdict = verdict, .took = now_ - granted_at_};
+  if (verdict.ending != Ending::interrupted) {
+    end = {.verdict = verdict,
+           .took = ended_at_ - granted_at_,
+           .lost_lock = ended_at_ >= valid_until_ && verdict.ending != Ending::lost};
+  }
   effects_.emplace_back(Release{limit, kept, end});
 }
 
@@ -287,10 +298,8 @@ void Supervision::finish(Verdict verdict) {
 }
 
 TimePoint Supervision::wakeup() const {
-  const bool armed = has_command() && !max_run_reached_;
-  const TimePoint max_run = armed ? max_run_at_ : TimePoint::never();
   const TimePoint pending = state_ == State::running ? pending_.until : TimePoint::never();
-  return std::min({max_run, guard_overdue_at(), pending, abandon_at()});
+  return std::min({guard_overdue_at(), pending, abandon_at()});
 }
 
 // --- signals and job control ---------------------------------------------------------------------
@@ -402,7 +411,7 @@ void Supervision::forward_signal(const SignalArrived& signal) {
   if (signal.from_tree) return;
 
   if (requests_termination(signal.number)) stop_requested_ = true;
-  if (signal.number == SIGHUP) got_sighup_ = true;
+  if (signal.number == SIGHUP) sighup_at_ = now_;
   if (status_) return forward_to_leftovers(signal);
 
   // Report the signal in the verdict, unless it comes from a key press, which interactive programs
@@ -410,7 +419,7 @@ void Supervision::forward_signal(const SignalArrived& signal) {
   if (requests_termination(signal.number) && !signal.from_kernel) forwarded_signal_ = signal.number;
   // Keep a signal from before the start, even if COMMAND got it: the start may yet be declined.
   if (!started_ && terminates_by_default(signal.number)) early_signal_ = signal.number;
-  if (started_ && requests_termination(signal.number)) effects_.emplace_back(AdoptDescendants{});
+  if (requests_termination(signal.number)) effects_.emplace_back(AdoptDescendants{});
   if (signal.delivered_to_command) return;
 
   switch (signal.number) {
@@ -451,7 +460,8 @@ void Supervision::forward_termination(int signal) {
   if (config_.kill_after_signal) {
     // Send StopTree before the signal, or the other processes would escape it if COMMAND exits at
     // once. By default, every process that SIGKILL would reach gets the signal.
-    stop_tree(/*signal=*/false);
+    requested_kill_at_ = std::min(requested_kill_at_, now_ + config_.timing.kill_after);
+    effects_.emplace_back(StopTree{requested_kill_at_});
     to = Recipient::all;
   }
   // The whole session is continued, because COMMAND may wait for children that are stopped.
@@ -470,6 +480,10 @@ bool Supervision::in_main_grace_period() const {
 void Supervision::forward_to_leftovers(const SignalArrived& signal) {
   const bool from_terminal = signal.from_kernel && config_.shares_terminal;
   const bool terminates = requests_termination(signal.number);
+  // COMMAND's status does not show that the signal may have interrupted the work of these
+  // processes.
+  if (terminates || signal.number == SIGHUP) forwarded_signal_ = signal.number;
+
   if (terminates && in_main_grace_period()) {
     effects_.emplace_back(Forward{signal.number, Recipient::all});
   } else if (terminates && (from_terminal || config_.kill_after_signal)) {

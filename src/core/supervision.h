@@ -1,7 +1,7 @@
-// Supervises COMMAND: starts it when the lease is granted, forwards signals, stops it on lease loss
-// or --max-run, and determines the result of the run. Like Lease, it performs no I/O. The guard's
-// StopSequence enforces the deadlines independently, even while the runner hangs; this class is
-// informed afterwards and never overrides it.
+// Supervises COMMAND: starts it when the lease is granted, forwards signals, stops it on lease
+// loss, and determines the result of the run. Like Lease, it performs no I/O. The guard's
+// StopSequence enforces the deadlines and --max-run independently, even while the runner hangs;
+// this class is informed afterwards and never overrides it.
 //
 // Invariants
 // (1) COMMAND is spawned only after Granted, or without a lock if that is allowed (runs_unlocked),
@@ -10,6 +10,8 @@
 // (3) A loss is final once COMMAND runs, unless `outlives_lease` is set: the exit status is 122
 //     regardless of any later success, exit status or signal. Only a surviving process (123) takes
 //     precedence.
+// (4) The result depends on when the processes have ended, not on when the runner learns of it.
+//     The caller must therefore pass the guard's pending events before a Tick.
 #pragma once
 
 #include <optional>
@@ -72,9 +74,14 @@ struct CommandEnded {
   CommandStatus status;
 };
 /// No process is left for which the lease has to be kept.
-struct ProcessesEnded {};
+struct ProcessesEnded {
+  /// When that was observed; never() stands for the time of this input.
+  TimePoint at = TimePoint::never();
+};
 /// The guard reached the stop deadline.
 struct StopDeadlineReached {};
+/// The guard has begun to stop the processes because of --max-run.
+struct MaxRunReached {};
 struct Unkillable {};
 /// The guard exited without reporting the end of the processes.
 struct GuardDied {};
@@ -95,8 +102,8 @@ struct SignalArrived {
 using SupervisionInput =
     std::variant<Granted, Extended, Lost, GaveUp, Released, Suspended, Started, ExecFailed,
                  StartDeclined, StartFailed, CommandEnded, ProcessesEnded, StopDeadlineReached,
-                 Unkillable, GuardDied, CommandStopped, CommandContinued, Resumed, SignalArrived,
-                 Tick>;
+                 MaxRunReached, Unkillable, GuardDied, CommandStopped, CommandContinued, Resumed,
+                 SignalArrived, Tick>;
 
 // Effects.
 /// Starts COMMAND. `attempt` is 0 if it runs without a lock.
@@ -164,6 +171,8 @@ class Supervision {
   State state() const { return state_; }
   /// Whether COMMAND has ever run.
   bool started() const { return started_; }
+  /// Whether all processes have ended before the lease was lost or has expired.
+  bool ended_under_lease() const { return ended_under_lease_; }
 
  private:
   void on(const Granted& granted);
@@ -177,8 +186,9 @@ class Supervision {
   void on(const StartDeclined&);
   void on(const StartFailed& failed);
   void on(const CommandEnded& ended);
-  void on(const ProcessesEnded&);
+  void on(const ProcessesEnded& ended);
   void on(const StopDeadlineReached&);
+  void on(const MaxRunReached&);
   void on(const Unkillable&);
   void on(const GuardDied&);
   void on(const CommandStopped& stopped);
@@ -212,7 +222,6 @@ class Supervision {
   void handle_sigcont(const SignalArrived& signal);
   void after_renewal(Pending::Action action, int signal);
   void perform_pending();
-  void stop_tree(bool signal);
   void release(Verdict verdict, Duration limit);
   TimePoint keep_until() const;
   void finish(Verdict verdict);
@@ -236,7 +245,9 @@ class Supervision {
   std::optional<CommandStatus> status_;        ///< set once COMMAND itself has exited
   TimePoint max_run_at_ = TimePoint::never();  ///< the end of --max-run, once COMMAND has started
   bool max_run_reached_ = false;
-  /// The kill deadline set by --max-run or by a forwarded signal.
+  TimePoint ended_at_ = TimePoint::never();  ///< see ProcessesEnded
+  bool ended_under_lease_ = false;
+  /// The kill deadline set by a forwarded signal.
   TimePoint requested_kill_at_ = TimePoint::never();
   bool guard_killed_ = false;  ///< KillGuard was emitted
 
@@ -246,9 +257,8 @@ class Supervision {
   int forwarded_signal_ = 0;  ///< see Verdict::forwarded_signal
   /// TERM, INT or QUIT arrived while COMMAND ran: the sender is waiting for this process to exit.
   bool stop_requested_ = false;
-  /// HUP arrived while COMMAND ran. That is no stop request, because it can ask for a reload.
-  bool got_sighup_ = false;
-  bool signalled_in_release_ = false;  ///< the next termination signal abandons the release
+  TimePoint sighup_at_ = TimePoint::past();  ///< the last HUP that arrived while COMMAND ran
+  bool signalled_in_release_ = false;        ///< the next termination signal abandons the release
   /// When the release would end if --ttl auto had not extended the lease.
   TimePoint default_release_end_ = TimePoint::never();
   bool hung_up_ = false;  ///< the terminal has hung up, and the kernel has sent HUP only to us

@@ -35,7 +35,8 @@ struct Verdict {
   Ending ending = Ending::unavailable;
   int value = 0;
   bool dumped_core = false;
-  /// command_exited: the TERM, INT or QUIT that another process sent while COMMAND ran, or 0.
+  /// command_exited: the TERM, INT or QUIT that another process sent while COMMAND ran, or the
+  /// last such signal or HUP for its leftover processes; otherwise 0.
   int forwarded_signal = 0;
 
   bool is_success() const { return ending == Ending::command_exited && value == 0; }

@@ -63,13 +63,14 @@ int Controller::start(const ExecArguments& command, const core::Deadlines& deadl
   // Become a subreaper, so that the guard's children are reparented to the runner if it dies.
   adopts_orphans_ = ::prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) == 0;
 
+  const pid_t runner = ::getpid();
   // Use _Fork(), which skips the atfork handlers; the single-threaded runner does not need them.
   pid_ = ::_Fork();
   if (pid_ < 0) return errno;
   if (pid_ == 0) {
     // Close the runner's end of the socket, or the guard would not see EOF when the runner dies.
     link_.reset();
-    run_process(spec_, command, {std::move(guard_end), std::move(stop_timer_)}, *page_);
+    run_process(spec_, command, {runner, std::move(guard_end), std::move(stop_timer_)}, *page_);
   }
 
   guard_end.reset();
@@ -93,6 +94,10 @@ int Controller::allow_start() {
   send({.type = Request::Type::start, .number = group_leader_});
   check_exec_at_ = os::boot_now() + kExecCheckInterval;
   return 0;
+}
+
+bool Controller::is_in_tree(pid_t process) const {
+  return process > 0 && (process == command_ || os::descends_from(process, pid_));
 }
 
 std::vector<pid_t> Controller::children() const {
@@ -195,9 +200,12 @@ void Controller::handle_message(const Event& message) {
     case Event::Type::stop_deadline:
       events_.emplace_back(core::StopDeadlineReached{});
       break;
+    case Event::Type::max_run:
+      events_.emplace_back(core::MaxRunReached{});
+      break;
     case Event::Type::finished:
       finished_ = true;
-      events_.emplace_back(core::ProcessesEnded{});
+      events_.emplace_back(core::ProcessesEnded{TimePoint::from_ns(message.time)});
       break;
   }
 }
@@ -270,7 +278,7 @@ void Controller::publish(const core::Publish& request, TimePoint now) {
 }
 
 void Controller::stop(const core::StopTree& request) {
-  send({.type = Request::Type::stop, .number = request.signal ? 1 : 0, .time = request.kill.ns()});
+  send({.type = Request::Type::stop, .time = request.kill.ns()});
 }
 
 void Controller::forward(const core::Forward& request) {
@@ -278,6 +286,10 @@ void Controller::forward(const core::Forward& request) {
   // the start: the guard finds that latest_start has passed, and executes nothing.
   if (command_ == 0 && request.to != core::Recipient::main) page_->latest_start = 0;
   send({.type = Request::Type::signal, .number = request.signal, .to = request.to});
+}
+
+void Controller::acknowledge_exit() {
+  if (spec_.signal_stops_daemons) send({.type = Request::Type::exit_seen});
 }
 
 bool Controller::alive() const {
@@ -300,7 +312,7 @@ void Controller::take_over(TimePoint now, const os::ForeignChildren& foreign_chi
                                          listener, spec_.cgroup);
 
   // Kill the tree without a grace period, because COMMAND must not run without a guard.
-  enforcer_->feed(now, core::StopTree{.kill = now, .signal = false});
+  enforcer_->feed(now, core::StopTree{.kill = now});
 }
 
 /// Resumes COMMAND if a ^Z stopped it between vfork and exec, which blocks the guard.

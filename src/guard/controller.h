@@ -30,6 +30,8 @@ class Controller {
                           TimePoint latest_start);
 
   pid_t pid() const { return pid_; }
+  /// Whether `process` is in the tree, or is COMMAND, which may have been reaped.
+  bool is_in_tree(pid_t process) const;
   /// The runner's child processes that this object reaps.
   std::vector<pid_t> children() const;
   /// Returns COMMAND's pid if its process existed, even before exec, when the kernel sent `signal`
@@ -62,6 +64,8 @@ class Controller {
   void forward(const core::Forward& request);
   void gather() { send({.type = Request::Type::gather}); }
   void end_leftovers() { send({.type = Request::Type::end_leftovers}); }
+  /// Call after CommandEnded, once the signals that preceded it have been forwarded.
+  void acknowledge_exit();
 
   /// False as soon as the guard starts to exit, because the runner may then adopt its children.
   bool alive() const;

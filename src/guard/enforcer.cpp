@@ -46,8 +46,19 @@ Enforcer::Enforcer(const os::TreeSpec& tree, int stop_signal, core::StopSequence
       kill_margin_(kill_margin) {}
 
 void Enforcer::tick(TimePoint now, const core::Deadlines& deadlines) {
+  // An exit that is first seen after the kill deadline may be due to it: see SpawnSpec::kill_at.
+  const bool may_have_ended = now < deadlines.kill || only_daemons_left_;
+  if (may_have_ended && sequence_.wakeup(deadlines) <= now) finish_if_ended(now);
+
   feed(now, core::GuardTick{deadlines});
   if (recount_at_ <= now) count(now);
+}
+
+void Enforcer::finish_if_ended(TimePoint now) {
+  waits_for_daemons_ = false;
+  // A count is slow in a fork storm, so skip it if COMMAND is alive or the stop has begun.
+  tree_.poll_main_exit();
+  if (tree_.main_exit() && sequence_.ends_session_only()) count(now);
 }
 
 void Enforcer::on_children(TimePoint now) {
@@ -102,6 +113,9 @@ void Enforcer::feed(TimePoint now, const core::StopInput& input) {
       case core::StopEffect::report_stop_deadline:
         listener_({.type = Event::Type::stop_deadline});
         break;
+      case core::StopEffect::report_max_run:
+        listener_({.type = Event::Type::max_run});
+        break;
       case core::StopEffect::report_unkillable:
         listener_(
             {.type = Event::Type::unkillable, .pids = list_alive(sequence_.ends_session_only())});
@@ -149,6 +163,7 @@ void Enforcer::count(TimePoint now) {
     recount_at_ = now + recount_interval_;
   }
 
+  if (only_daemons_left_ && waits_for_daemons_) return;
   feed(now, core::TreeStatus{.main_ended = tree_status.main_ended,
                              .session_empty = tree_status.session_empty,
                              .tree_empty = tree_status.tree_empty});

@@ -27,6 +27,12 @@ class Enforcer {
   void tick(TimePoint now, const core::Deadlines& deadlines);
   /// Reaps children and reports their state changes. Call it after SIGCHLD.
   void on_children(TimePoint now);
+  /// Makes daemons delay the end until finish_if_ended() or the next deadline. If a signal reaches
+  /// COMMAND and the runner together, COMMAND can die before the runner's request to stop them
+  /// arrives.
+  void wait_for_daemons() { waits_for_daemons_ = true; }
+  /// Checks the processes now. Call it before a stop, which must not affect a job that has ended.
+  void finish_if_ended(TimePoint now);
   /// Call before forwarding a termination signal: see os::ProcessTree::gather().
   void gather() { tree_.gather(); }
   void forward(const core::Forward& request);
@@ -47,6 +53,7 @@ class Enforcer {
   os::Cgroup* const cgroup_;
   const Duration kill_margin_;
   bool exit_reported_ = false;
+  bool waits_for_daemons_ = false;
   bool only_daemons_left_ = false;
   TimePoint recount_at_ = TimePoint::never();
   Duration recount_interval_;

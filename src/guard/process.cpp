@@ -46,6 +46,7 @@ class Process {
  public:
   Process(const Spec& spec, Link link, SharedPage& page)
       : spec_(spec),
+        runner_(link.runner),
         link_(std::move(link.socket)),
         stop_timer_(std::move(link.stop_timer)),
         page_(page) {}
@@ -67,8 +68,10 @@ class Process {
   void report(const Event& event);
   void report_stop_change(const Event& event);
   void wake_runner();
+  void keep_waking_runner();
 
   const Spec& spec_;
+  const pid_t runner_;
   UniqueFd link_;
   UniqueFd stop_timer_;
   SharedPage& page_;
@@ -93,14 +96,16 @@ void Process::run(const ExecArguments& command) {
     // The Enforcer is static, because its lists are large and the stack may be small (ulimit -s).
     alignas(Enforcer) static std::array<std::byte, sizeof(Enforcer)> memory;
     const core::StopSequence sequence(spec_.kill_after, spec_.kill_margin + core::kKillTimeout,
-                                      spec_.leftover);
+                                      spec_.leftover, os::boot_now() + spec_.max_run);
     const auto listener = [this](const Event& event) { report(event); };
     auto* const enforcer = new (memory.data())
         Enforcer(tree, spec_.stop_signal, sequence, listener, spec_.cgroup, spec_.kill_margin);
+    if (spec_.signal_stops_daemons) enforcer->wait_for_daemons();
 
     detach();
     setup_at_ = os::boot_now() + kSetupDelay;
     serve(*enforcer);
+    keep_waking_runner();
 
     // Remove the cgroup only if the runner, which normally does so, has died.
     if (!link_ && spec_.cgroup != nullptr) spec_.cgroup->remove();
@@ -225,12 +230,13 @@ void Process::serve(Enforcer& enforcer) {
 void Process::read_runner(Enforcer& enforcer, TimePoint now) {
   // Limit the messages per call, so that a flood of them cannot delay the deadline checks.
   constexpr int kMaxMessages = 64;
-  for (int left = kMaxMessages; left > 0; --left) {
+  for (int left = kMaxMessages; left > 0 && !enforcer.finished(); --left) {
     Request message;
     const ssize_t received = ::recv(link_.get(), &message, sizeof message, MSG_DONTWAIT);
     if (received < 0 && (errno == EAGAIN || errno == EINTR)) return;
     if (received != sizeof message) {
       link_.reset();
+      enforcer.finish_if_ended(now);
       enforcer.feed(now, core::RunnerGone{});
       return;
     }
@@ -246,8 +252,10 @@ void Process::read_runner(Enforcer& enforcer, TimePoint now) {
         enforcer.feed(now, core::EndLeftovers{});
         break;
       case Request::Type::stop:
-        enforcer.feed(now, core::StopTree{.kill = TimePoint::from_ns(message.time),
-                                          .signal = message.number != 0});
+        enforcer.feed(now, core::StopTree{TimePoint::from_ns(message.time)});
+        break;
+      case Request::Type::exit_seen:
+        enforcer.finish_if_ended(now);
         break;
       case Request::Type::wake:
         enforcer.tick(now, deadlines());
@@ -276,6 +284,7 @@ core::Deadlines Process::timer_deadlines() const {
 }
 
 void Process::send(Event message) {
+  message.time = os::boot_now().ns();
   // Never block on a runner that has died or is not reading.
   if (link_) {
     static_cast<void>(::send(link_.get(), &message, sizeof message, MSG_DONTWAIT | MSG_NOSIGNAL));
@@ -284,6 +293,9 @@ void Process::send(Event message) {
 
 void Process::report(const Event& event) {
   if (event.type == Event::Type::stop_changed) return report_stop_change(event);
+  // A stopped COMMAND that exits has been continued, but waitid(2) no longer reports that.
+  if (event.type == Event::Type::exited && page_.stopped_by.load() != 0)
+    report_stop_change({.type = Event::Type::stop_changed});
   if (event.type == Event::Type::stop_deadline) page_.stop_deadline_passed.store(true);
   send(event);
 }
@@ -295,15 +307,27 @@ void Process::report_stop_change(const Event& event) {
   if (event.number != 0 || spec_.own_group) return;
   // Continue the runner too, which stops together with COMMAND on a terminal. The runner may be
   // just about to stop, so wake_runner() checks its state again later.
-  if (link_) ::kill(::getppid(), SIGCONT);
+  if (::getppid() == runner_) ::kill(runner_, SIGCONT);
   wake_runner_at_ = os::boot_now() + kRunnerRecheckDelay;
 }
 
+/// Until the runner has read that COMMAND was continued, it may still stop itself at any time.
 void Process::wake_runner() {
   wake_runner_at_ = TimePoint::never();
-  const pid_t runner = ::getppid();
-  const bool stopped = link_ && os::process_stat(runner).state == 'T';
-  if (stopped && page_.stopped_by.load() == 0) ::kill(runner, SIGCONT);
+  const bool may_stop = page_.stop_change_pending.load() && page_.stopped_by.load() == 0;
+  if (!may_stop || ::getppid() != runner_) return;
+
+  // The state is 't' if the runner is being traced.
+  const char state = os::process_stat(runner_).state;
+  if (state == 'T' || state == 't') ::kill(runner_, SIGCONT);
+  wake_runner_at_ = os::boot_now() + kRunnerRecheckDelay;
+}
+
+/// Continues the checks of wake_runner() after the job's end, until the runner closes its socket.
+void Process::keep_waking_runner() {
+  pollfd hangup{link_.get(), 0, 0};
+  const auto interval = static_cast<int>(kRunnerRecheckDelay.ms());
+  while (!wake_runner_at_.is_never() && ::poll(&hangup, 1, interval) == 0) wake_runner();
 }
 
 }  // namespace

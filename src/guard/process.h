@@ -50,7 +50,8 @@ struct Request {
     signal,         ///< send the signal `number` to the recipient `to`
     gather,         ///< see os::ProcessTree::gather()
     end_leftovers,  ///< terminate leftover processes
-    stop,           ///< time: kill deadline; number: whether to send the stop signal
+    stop,           ///< time: kill deadline
+    exit_seen,      ///< the signals that preceded COMMAND's exit have been forwarded
     wake,           ///< the page holds an earlier deadline
   };
   Type type = Type::wake;
@@ -75,6 +76,7 @@ struct Event {
     leftovers,       ///< pids: processes of the session that outlive COMMAND
     daemons,         ///< pids: processes that have left the session and outlive it
     stop_deadline,   ///< SharedPage::stop_at has passed
+    max_run,         ///< Spec::max_run has passed
     unkillable,      ///< pids: processes that survived SIGKILL
     finished,        ///< the session has ended and the guard is about to exit
   };
@@ -84,6 +86,8 @@ struct Event {
   Type type = Type::finished;
   int number = 0;
   Pids pids{};
+  /// When the guard has sent it, in CLOCK_BOOTTIME nanoseconds.
+  std::int64_t time = TimePoint::never().ns();
 };
 static_assert(std::has_unique_object_representations_v<Request> &&
                   std::has_unique_object_representations_v<Event>,
@@ -104,7 +108,10 @@ struct Spec {
   /// COMMAND's cgroup, or nullptr to stay in the runner's. The guard uses its forked copy.
   os::Cgroup* cgroup = nullptr;
   int stop_signal = 0;
+  Duration max_run = Duration::infinite();
   Duration kill_after;
+  /// A forwarded termination signal stops daemons too: see Enforcer::wait_for_daemons().
+  bool signal_stops_daemons = false;
   Duration kill_margin;
   /// For a large tree, the stop deadline is moved earlier by at most this. With more, COMMAND would
   /// not survive one failed renewal.
@@ -113,6 +120,7 @@ struct Spec {
 };
 
 struct Link {
+  pid_t runner = 0;
   UniqueFd socket;
   /// A CLOCK_BOOTTIME timer set to SharedPage::stop_at. The runner rearms it, so that renewals do
   /// not wake the guard. If the runner fails to do so, it fires too early, which is safe.

@@ -41,9 +41,7 @@ void CommandLogger::on(const core::Forward& forward, TimePoint) {
       fmt::format("forwarding {} to COMMAND{}", signal, alone ? " only (--forward main)" : ""));
 }
 
-void CommandLogger::on(const core::StopTree& stop, TimePoint) {
-  if (!stop.signal) return;
-
+void CommandLogger::on(const core::MaxRunReached&, TimePoint) {
   const std::string limit = format_duration(config_.tree.max_run);
   const std::string signal = os::signal_name(config_.tree.stop_signal);
   if (!command_status_) {
@@ -109,7 +107,10 @@ void CommandLogger::log_signal(const core::Verdict& verdict) {
   if (verdict.ending == core::Ending::interrupted) {
     text = fmt::format("received {} before COMMAND was started", signal);
   } else if (exited) {
-    text = fmt::format("COMMAND exited with status {} after a forwarded {}", verdict.value, signal);
+    const char* const leftovers =
+        number == forwarded_termination_ ? "" : ", and its leftover processes ended";
+    text = fmt::format("COMMAND exited with status {}{} after a forwarded {}", verdict.value,
+                       leftovers, signal);
     if (verdict.is_success())
       text += ", which counts as a success; check whether its work was completed";
   } else {

@@ -25,7 +25,7 @@ class CommandLogger {
   void on(const core::Started&, TimePoint);
   void on(const core::SignalArrived& signal, TimePoint);
   void on(const core::Forward& forward, TimePoint);
-  void on(const core::StopTree& stop, TimePoint);
+  void on(const core::MaxRunReached&, TimePoint);
   void on(const core::CommandEnded& ended, TimePoint);
   void on(const core::Finish& finish, TimePoint);
 
@@ -49,7 +49,7 @@ class CommandLogger {
   Log& log_;
   bool was_granted_ = false;
   std::optional<core::CommandStatus> command_status_;
-  /// The last signal that a process outside the tree has sent, or 0.
+  /// The last signal that a process outside the tree has sent while COMMAND ran, or 0.
   int received_signal_ = 0;
   /// The last TERM, INT or QUIT that was forwarded to COMMAND, or 0.
   int forwarded_termination_ = 0;

@@ -17,6 +17,7 @@ namespace redlock::report {
 namespace {
 
 constexpr Duration kSlowRelease = Duration::seconds(5);
+constexpr char kStallReason[] = "redlock-run was suspended or this host is overloaded";
 
 /// Whether a full-screen program, such as a pager or editor, is active and would erase a message.
 bool is_full_screen() {
@@ -77,8 +78,10 @@ void LeaseLogger::on(const core::Retaken& retaken, TimePoint) {
                          lost_key_text(core::Loss::gone, key_), retaken.fence.get()));
 }
 
-void LeaseLogger::on(const core::KillGuard&, TimePoint) {
+void LeaseLogger::on(const core::KillGuard&, TimePoint now) {
   if (run_.supervision().started() || loss_logged_) return;
+  if (stall_.has_just_stalled(now)) return log_lost(core::Loss::expired, now);
+
   loss_logged_ = true;
   log_.error(fmt::format(
       "lease abandoned: timed out starting '{}'; check that its file system is responding",
@@ -165,14 +168,21 @@ std::string LeaseLogger::loss_text(core::Loss why, const std::string& reasons) c
   if (why != core::Loss::expired)
     return lost_key_text(why, key_) + (reasons.empty() ? "" : " (" + reasons + ")");
   if (suspended_) return "it expired while COMMAND was suspended";
-  return fmt::format(
-      "it could not be renewed in time ({})",
-      reasons.empty() ? "redlock-run was suspended or this host is overloaded" : reasons);
+  return fmt::format("it could not be renewed in time ({})",
+                     reasons.empty() ? kStallReason : reasons);
 }
 
 void LeaseLogger::log_lost(core::Loss why, TimePoint now) {
   if (std::exchange(loss_logged_, true)) return;
 
+  if (run_.supervision().ended_under_lease()) {
+    return log_.error(fmt::format(
+        "the lease expired after COMMAND had ended ({}); another host may repeat the job",
+        kStallReason));
+  }
+
+  // The guard's report of a loss precedes the Tick that would reveal a stall.
+  stall_.on_timer(now);
   const char* consequence = "stopping COMMAND";
   if (config_.lock.on_lost == config::OnLost::warn) {
     consequence = "COMMAND keeps running, and other hosts may start it (--on-lost warn)";

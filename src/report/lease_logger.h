@@ -36,7 +36,7 @@ class LeaseLogger {
   void on(const core::Lost& lost, TimePoint now) { log_lost(lost.why, now); }
   void on(const core::StopDeadlineReached&, TimePoint now) { log_lost(core::Loss::expired, now); }
   void on(const core::Retaken& retaken, TimePoint);
-  void on(const core::KillGuard&, TimePoint);
+  void on(const core::KillGuard&, TimePoint now);
   void on(const core::GuardDied&, TimePoint);
   void on(const core::Send& send, TimePoint now);
   void on(const core::Released& released, TimePoint now);

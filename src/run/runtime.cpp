@@ -116,7 +116,9 @@ Runtime::Runtime(const config::Config& config, const ProcessContext& context, Lo
           .arguments = context.arguments,
           .cgroup = context.cgroup.get(),
           .stop_signal = config.tree.stop_signal,
+          .max_run = config.tree.max_run,
           .kill_after = config.lock.timing.kill_after,
+          .signal_stops_daemons = config.tree.kill_after_given,
           .kill_margin = config.lock.timing.kill_margin,
           .max_kill_lead_time = config.lock.timing.ttl - core::required_ttl(config.lock.timing),
           .leftover = config.tree.leftover} {
@@ -235,12 +237,12 @@ report::Incidents Runtime::incidents() const {
 
 void Runtime::process_events() {
   now_ = os::boot_now();
+  feed_guard();
   feed_connection_events();
   // Detect a clock jump before the timers run, because it shortens the remaining lease time.
   detect_clock_jump();
   feed(core::Tick{});
 
-  feed_guard();
   if (std::exchange(resumed_, false)) feed(core::Resumed{});
   feed_signals();
   feed_server_events();
@@ -425,7 +427,8 @@ void Runtime::feed_guard() {
   if (guard_->has_taken_over()) foreign_children_.add(lookups_.children());
 
   std::vector<core::RunInput> inputs = guard_->tick(now_);
-  if (std::exchange(guard_ready_, false)) {
+  // Always read before a timer runs, because the runner may have been delayed since its last poll.
+  if (std::exchange(guard_ready_, false) || run_.wakeup() <= now_) {
     const int fd = guard_->fd();
     std::ranges::move(guard_->read(), std::back_inserter(inputs));
     if (guard_->fd() < 0 && fd >= 0) loop_.unwatch(fd);
@@ -442,7 +445,10 @@ void Runtime::feed_guard() {
       logger_->command().on_cgroup_refused(context_.cgroup->path());
     }
 
+    const bool is_exit = std::holds_alternative<core::CommandEnded>(input);
+    if (is_exit || std::holds_alternative<core::ProcessesEnded>(input)) feed_termination_signals();
     feed(input);
+    if (is_exit) guard_->acknowledge_exit();
 
     if (std::holds_alternative<core::Started>(input)) {
       if (!guard_->adopts_orphans()) {
@@ -483,6 +489,15 @@ bool Runtime::command_received(const os::Signal& signal) const {
   }
 }
 
+/// Reads the signals early if one of them may have ended the job. A signal to a process group or a
+/// cgroup also reaches the job directly, so the guard can report its effect before it is read here.
+void Runtime::feed_termination_signals() {
+  constexpr std::uint64_t kMask = 1U << SIGHUP | 1U << SIGINT | 1U << SIGQUIT | 1U << SIGTERM;
+  if ((os::pending_signals() & kMask) == 0) return;
+  signals_ready_ = true;
+  feed_signals();
+}
+
 void Runtime::feed_signals() {
   // Until the guard exists, read on every call, so that a signal prevents COMMAND's start even if
   // it arrives together with the grant.
@@ -508,12 +523,10 @@ void Runtime::feed_signals() {
     // Ignore a SIGPIPE from the runner's own write to a closed pipe or socket.
     if (signal->number == SIGPIPE && signal->sender == ::getpid()) continue;
 
-    const bool from_tree =
-        signal->sender > 0 && guard_ && os::descends_from(signal->sender, guard_->pid());
     feed(core::SignalArrived{.number = signal->number,
                              .from_kernel = signal->from_kernel,
                              .delivered_to_command = command_received(*signal),
-                             .from_tree = from_tree});
+                             .from_tree = guard_ && guard_->is_in_tree(signal->sender)});
   }
 }
 

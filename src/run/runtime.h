@@ -1,8 +1,9 @@
 // The event loop of a run, from the first request for the lock until its release.
 //
 // The runtime makes no decisions. Each iteration reads the clock, feeds events to core::Run and
-// performs the resulting effects. The order is connections, timers, guard, signals, replies, so an
-// expired deadline takes precedence over a reply that would extend it.
+// performs the resulting effects. The order is guard, connections, timers, signals, replies. So a
+// deadline does not affect a job that has ended before it, but takes precedence over a reply that
+// would extend it.
 #pragma once
 
 #include <deque>
@@ -73,6 +74,7 @@ class Runtime {
   void feed_connection_events();
   void feed_server_events();
   void feed_guard();
+  void feed_termination_signals();
   void feed_signals();
   bool command_received(const os::Signal& signal) const;
   TimePoint wakeup() const;

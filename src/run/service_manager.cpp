@@ -100,6 +100,8 @@ void ServiceManager::on_input(const core::RunInput& input, TimePoint now) {
                              unlocked_ ? "could not acquire" : "holding", name_));
   } else if (std::holds_alternative<core::CommandEnded>(input)) {
     send_stopping_at_ = now + kStoppingDelay;
+  } else if (std::holds_alternative<core::MaxRunReached>(input)) {
+    send_stopping("--max-run exceeded, stopping COMMAND", now);
   } else if (std::holds_alternative<core::StopDeadlineReached>(input) ||
              std::holds_alternative<core::GuardDied>(input)) {
     send_stopping("lease lost, stopping COMMAND", now);
@@ -113,9 +115,6 @@ void ServiceManager::on_effect(const core::RunEffect& effect, TimePoint now) {
     if (outlives_lease_)
       return socket_.send(fmt::format("STATUS=lost the lock {}, COMMAND is still running", name_));
     send_stopping("lease lost, stopping COMMAND", now);
-  } else if (const auto* stop = std::get_if<core::StopTree>(&effect)) {
-    // Only --max-run sends the stop signal. After a forwarded signal, COMMAND may keep running.
-    if (stop->signal) send_stopping("--max-run exceeded, stopping COMMAND", now);
   } else if (const auto* gave_up = std::get_if<core::GaveUp>(&effect)) {
     extend_timeout_at_ = TimePoint::never();
     if (gave_up->why == core::Refusal::already_done) return socket_.send(kAlreadyDone);

@@ -76,7 +76,9 @@ SignalledRun signal_once(std::uint64_t seed, const core::Timing& timing) {
   Host& holder = *scene.world.hosts[0];
   const std::int64_t latest_ms = std::array{90, 30'000, 30'000, 250'000}[seed % 4];
   const TimePoint signalled = scene.job_end + scene.rng.ms_between(-90, latest_ms);
-  const int signal = seed % 5 < 3 ? SIGTERM : SIGHUP;
+  // A HUP that the job survives is the subject of another case.
+  const bool may_survive = signalled < scene.job_end + Duration::milliseconds(100);
+  const int signal = seed % 5 < 3 || may_survive ? SIGTERM : SIGHUP;
   scene.world.schedule.at(signalled, [&holder, signal] { holder.signal(signal); });
   run_until(scene.world, kStart + Duration::seconds(400));
 
@@ -98,6 +100,32 @@ TEST_CASE("one signal ends a delayed release as soon as with the default lease")
     const TimePoint expected = std::max(standard.ended, automatic.signalled);
     CHECK(automatic.ended >= expected - tolerance);
     CHECK(automatic.ended <= expected + tolerance);
+  }
+}
+
+TEST_CASE("a HUP shortens a delayed release only if it has made the job fail") {
+  struct Case {
+    int seconds_before_end;
+    int status;
+    bool is_recorded;
+  };
+  for (const Case c : {Case{1, 0, true}, Case{20, 0, true}, Case{20, 1, true}, Case{1, 1, false}}) {
+    CAPTURE(c.seconds_before_end);
+    CAPTURE(c.status);
+    World world(Scene::plan_of(1, core::Timing::for_auto_ttl(core::kMaxAutoTtl)));
+    Host& holder = *world.hosts[0];
+    const auto after = [](int seconds) { return kStart + Duration::seconds(seconds); };
+    Command command = Scene::scheduled("02:30", Duration::seconds(30));
+    command.job.status = c.status;
+    command.job.exits_on_signal = false;
+
+    world.schedule.at(kStart, [&] { holder.begin(command); });
+    world.schedule.at(after(25), [&] { world.servers[0]->hang(after(100)); });
+    world.schedule.at(after(30 - c.seconds_before_end), [&] { holder.signal(SIGHUP); });
+    run_until(world, after(400));
+
+    REQUIRE(holder.verdict);
+    CHECK((holder.ended >= after(100)) == c.is_recorded);
   }
 }
 

@@ -53,7 +53,8 @@ void Guard::begin_job() {
   }
   state_ = State::guarding;
   const core::Timing& timing = world_.plan.timing;
-  schedule_.emplace(timing.kill_after, timing.kill_margin + Duration::seconds(2));
+  schedule_.emplace(timing.kill_after, timing.kill_margin + Duration::seconds(2),
+                    core::Leftover::wait, local() + host_.command().max_run);
   start_unchecked(spec_);
   host_.post(core::Started{});
   for (const auto& request : std::exchange(requests_, {})) request();
@@ -187,13 +188,16 @@ void Guard::perform(const core::StopEffects& effects) {
         past_stop_deadline_ = true;
         host_.post(core::StopDeadlineReached{});
         break;
+      case core::StopEffect::report_max_run:
+        host_.post(core::MaxRunReached{});
+        break;
       case core::StopEffect::report_unkillable:
         host_.post(core::Unkillable{});
         state_ = State::finished;
         break;
       case core::StopEffect::finish:
         state_ = State::finished;
-        runner_gone_ ? host_.guard_ended() : host_.post(core::ProcessesEnded{});
+        runner_gone_ ? host_.guard_ended() : host_.post(core::ProcessesEnded{local()});
         return;
     }
   }

@@ -113,20 +113,29 @@ void Host::schedule_turn() {
       take_turn);
 }
 
+template <class... Inputs>
+static bool is_any_of(const core::RunInput& input) {
+  return (std::holds_alternative<Inputs>(input) || ...);
+}
+
 /// Mirrors one iteration of the real runner's event loop.
 void Host::turn() {
   if (!run_) return;
   const std::uint64_t inputs = inbox_.size();
   effects_ = 0;
-  const auto is_link = [](const core::RunInput& input) {
-    return std::holds_alternative<core::ServerLink>(input);
+  const auto feed_first = [this](const auto& matches) {
+    const auto others = std::stable_partition(inbox_.begin(), inbox_.end(), matches);
+    const std::vector<core::RunInput> first(inbox_.begin(), others);
+    inbox_.erase(inbox_.begin(), others);
+    for (const core::RunInput& input : first) {
+      if (run_) feed(input);
+    }
   };
-  const auto others = std::stable_partition(inbox_.begin(), inbox_.end(), is_link);
-  const std::vector<core::RunInput> up_or_down(inbox_.begin(), others);
-  inbox_.erase(inbox_.begin(), others);
-  for (const core::RunInput& link : up_or_down) {
-    if (run_) feed(link);
-  }
+  feed_first(
+      is_any_of<core::Started, core::ExecFailed, core::StartDeclined, core::CommandEnded,
+                core::ProcessesEnded, core::StopDeadlineReached, core::MaxRunReached,
+                core::Unkillable, core::GuardDied, core::CommandStopped, core::CommandContinued>);
+  feed_first(is_any_of<core::ServerLink>);
   if (run_) feed(core::Tick{});
   while (run_ && !inbox_.empty()) {
     const core::RunInput input = std::move(inbox_.front());

@@ -36,11 +36,13 @@ TEST_CASE("renewal, loss and expiry do not affect the running job") {
   }
 }
 
-TEST_CASE("--max-run still stops the job") {
-  SupervisionConfig c = outliving();
-  c.max_run = ms(5'000);
-  Driver d = running(c);
-  CHECK(find<StopTree>(d.after(ms(5'000))) != nullptr);
+TEST_CASE("--max-run still fails the job, and the result shows the lost lock") {
+  Driver d = running(outliving());
+  static_cast<void>(d.step(Lost{Loss::gone}));
+  static_cast<void>(d.step(MaxRunReached{}));
+  const RunEnd end = find<Release>(d.step(ProcessesEnded{}))->end.value();
+  CHECK(end.verdict.ending == Ending::max_run);
+  CHECK(end.lost_lock);
 }
 
 }  // namespace

@@ -84,7 +84,7 @@ TEST_CASE("after the stop deadline, neither a renewal nor COMMAND's exit prevent
 
 TEST_CASE("an earlier kill deadline overrides a longer grace period") {
   StopSequence f = schedule();
-  CHECK(f.step(kT0, StopTree{.kill = kT0 + Duration::seconds(30)}) == Effects{E::signal_tree});
+  CHECK(f.step(kT0, StopTree{.kill = kT0 + Duration::seconds(30)}).empty());
   CHECK(f.wakeup(kLater) == kLater.stop);
   CHECK(f.step(kLater.stop, GuardTick{kLater}) == Effects{E::report_stop_deadline, E::signal_tree});
   CHECK(f.step(kLater.kill, GuardTick{kLater}) == Effects{E::kill_tree});
@@ -92,23 +92,43 @@ TEST_CASE("an earlier kill deadline overrides a longer grace period") {
 
 TEST_CASE("a further stop request never postpones the kill") {
   StopSequence f = schedule();
-  CHECK(f.step(kT0, StopTree{.kill = kT0 + ms(300)}) == Effects{E::signal_tree});
-  CHECK(f.step(kT0 + ms(100), StopTree{.kill = kT0 + ms(400)}) == Effects{E::signal_tree});
+  CHECK(f.step(kT0, StopTree{.kill = kT0 + ms(300)}).empty());
+  CHECK(f.step(kT0 + ms(100), StopTree{.kill = kT0 + ms(400)}).empty());
   CHECK(f.step(kT0 + ms(200), RunnerGone{}) == Effects{E::signal_tree});
   CHECK(f.wakeup(kLater) == kT0 + ms(300));
 }
 
 TEST_CASE("after a stop request, a non-empty tree is killed when the grace period ends") {
   StopSequence f = schedule();
-  CHECK(f.step(kT0, StopTree{.kill = kT0 + ms(300)}) == Effects{E::signal_tree});
+  CHECK(f.step(kT0, StopTree{.kill = kT0 + ms(300)}).empty());
   CHECK(f.step(kT0 + ms(100), TreeStatus{true, true, false}).empty());
   CHECK(f.step(kT0 + ms(300), GuardTick{kLater}) == Effects{E::kill_tree});
 }
 
+TEST_CASE("--max-run signals the tree once, and kills it after the grace period") {
+  const TimePoint limit = kT0 + ms(100);
+  StopSequence f(ms(500), ms(2000), Leftover::wait, limit);
+  CHECK(f.wakeup(kLater) == limit);
+  CHECK(f.step(limit - ms(1), GuardTick{kLater}).empty());
+  CHECK(f.step(limit, GuardTick{kLater}) == Effects{E::report_max_run, E::signal_tree});
+  CHECK(f.step(limit + ms(499), GuardTick{kLater}).empty());
+  CHECK(f.step(limit + ms(500), GuardTick{kLater}) == Effects{E::kill_tree});
+}
+
+TEST_CASE("--max-run does not apply to a job that is being stopped, or to released leftovers") {
+  const std::vector<StopInput> inputs{GuardTick{{.stop = kT0}}, RunnerGone{},
+                                      TreeStatus{.main_ended = true}};
+  for (const StopInput& input : inputs) {
+    CAPTURE(input.index());
+    StopSequence f(ms(500), ms(2000), Leftover::release, kT0 + ms(1));
+    static_cast<void>(f.step(kT0, input));
+    CHECK(f.step(kT0 + ms(1), GuardTick{kLater}).empty());
+  }
+}
+
 TEST_CASE("with a zero grace period no signal precedes SIGKILL") {
-  StopSequence f(Duration(), ms(2000));
-  CHECK(f.step(kT0, StopTree{.kill = kT0}).empty());
-  CHECK(f.step(kT0, GuardTick{kLater}) == Effects{E::kill_tree});
+  StopSequence f(Duration(), ms(2000), Leftover::wait, kT0);
+  CHECK(f.step(kT0, GuardTick{kLater}) == Effects{E::report_max_run, E::kill_tree});
   StopSequence gone(Duration(), ms(2000));
   CHECK(gone.step(kT0, RunnerGone{}).empty());
   CHECK(gone.step(kT0, GuardTick{kLater}) == Effects{E::kill_tree});
@@ -116,7 +136,7 @@ TEST_CASE("with a zero grace period no signal precedes SIGKILL") {
 
 TEST_CASE("the grace period after a forwarded signal sends no second signal") {
   StopSequence f = schedule();
-  CHECK(f.step(kT0, StopTree{.kill = kT0 + ms(300), .signal = false}).empty());
+  CHECK(f.step(kT0, StopTree{.kill = kT0 + ms(300)}).empty());
   CHECK(f.step(kT0 + ms(300), GuardTick{kLater}) == Effects{E::kill_tree});
 }
 

@@ -56,6 +56,7 @@ TEST_CASE("supervision follows its transition table for every state and input") 
       {"stop deadline",
        StopDeadlineReached{},
        {{kW, ""}, {kS, ""}, {kS, ""}, {kK, ""}, {kL, ""}, {kD, ""}}},
+      {"max run", MaxRunReached{}, {{kW, ""}, {kS, ""}, {kS, ""}, {kK, ""}, {kL, ""}, {kD, ""}}},
       {"unkillable",
        Unkillable{},
        {{kW, ""}, {kL, "release"}, {kL, "release"}, {kL, "release"}, {kL, ""}, {kD, ""}}},
@@ -124,10 +125,8 @@ TEST_CASE("a loss before the job ends takes precedence over success and --max-ru
     CHECK(end_of(d).ending == Ending::lost);
   }
   SUBCASE("max-run and loss") {
-    SupervisionConfig c = config();
-    c.max_run = ms(100);
-    Driver d = running(c);
-    CHECK(find<StopTree>(d.after(ms(100))));
+    Driver d = running();
+    static_cast<void>(d.step(MaxRunReached{}));
     static_cast<void>(d.step(StopDeadlineReached{}));
     CHECK(end_of(d).ending == Ending::lost);
   }
@@ -159,20 +158,36 @@ TEST_CASE("a proven loss stops the job immediately and never postpones the kill 
   CHECK(find<Publish>(near)->deadlines.kill == kValid - ms(1500));
 }
 
-TEST_CASE("--max-run counts from exec and stops the job with a grace period") {
+TEST_CASE("a delayed runner judges the job by the time at which its processes have ended") {
+  for (const TimePoint end : {kValid - ms(1), kValid}) {
+    Driver d = running();
+    d.now = kValid + Duration::seconds(60);
+    static_cast<void>(d.step(CommandEnded{}));
+    const RunEnd result = find<Release>(d.step(ProcessesEnded{end}))->end.value();
+    CHECK(result.verdict.ending == (end < kValid ? Ending::command_exited : Ending::lost));
+    CHECK(result.took == end - kT0);
+    CHECK(!result.lost_lock);
+  }
+}
+
+TEST_CASE("a termination signal for the leftover processes is part of the result") {
+  for (const int number : {SIGTERM, SIGINT, SIGQUIT, SIGHUP, SIGUSR1}) {
+    Driver d = running();
+    static_cast<void>(d.step(CommandEnded{}));
+    static_cast<void>(d.step(SignalArrived{.number = number}));
+    CHECK(end_of(d).forwarded_signal == (number == SIGUSR1 ? 0 : number));
+  }
+}
+
+TEST_CASE("--max-run fails the run only if the guard has stopped the job") {
   SupervisionConfig c = config();
   c.max_run = Duration::seconds(7);
-  Driver d(c);
-  static_cast<void>(d.step(granted()));
-  CHECK(d.s.wakeup() == deadlines_for(kValid, c.timing).stop);
-  d.now = d.now + Duration::seconds(1);
-  static_cast<void>(d.step(Started{}));
-  CHECK(d.s.wakeup() == kT0 + Duration::seconds(8));
-  CHECK(effect_names(d.after(ms(6999))).empty());
-  const auto effects = d.after(ms(1));
-  REQUIRE(find<StopTree>(effects));
-  CHECK(find<StopTree>(effects)->signal);
-  CHECK(find<StopTree>(effects)->kill == d.now + Duration::seconds(5));
+  Driver d = running(c);
+  CHECK(effect_names(d.after(c.max_run + ms(1))).empty());
+  Driver not_stopped = d;
+  CHECK(end_of(not_stopped).is_success());
+
+  static_cast<void>(d.step(MaxRunReached{}));
   // The lease is kept meanwhile, and signals still reach COMMAND.
   CHECK(find<Publish>(d.step(Extended{kValid + ms(1)})));
   CHECK(find<Forward>(d.step(SignalArrived{.number = SIGTERM})));
@@ -241,7 +256,7 @@ TEST_CASE("a repeated TERM does not escalate to KILL, but an explicit --kill-aft
   Driver with = running(c);
   const auto effects = with.step(SignalArrived{.number = SIGTERM});
   REQUIRE(find<StopTree>(effects));
-  CHECK_FALSE(find<StopTree>(effects)->signal);
+  CHECK(find<StopTree>(effects)->kill == kT0 + c.timing.kill_after);
   // Every process that will be killed gets the signal first.
   CHECK(find<Forward>(effects)->to == Recipient::all);
   CHECK(effect_names(with.step(SignalArrived{.number = SIGUSR1})) == "forward");
@@ -339,7 +354,7 @@ TEST_CASE("a hangup between spawn and a declined exec ends the run") {
 TEST_CASE("a termination signal between spawn and a declined exec ends the run") {
   Driver d;
   static_cast<void>(d.step(granted()));
-  CHECK(effect_names(d.step(SignalArrived{.number = SIGTERM})) == "forward");
+  CHECK(effect_names(d.step(SignalArrived{.number = SIGTERM})) == "adopt forward");
   CHECK(effect_names(d.step(StartDeclined{})) == "release");
   const auto effects = d.step(Released{});
   CHECK(find<Finish>(effects)->verdict.ending == Ending::interrupted);
@@ -385,7 +400,7 @@ TEST_CASE("the guard is killed if the job outlives the kill deadline by half the
   SupervisionConfig c = config();
   c.max_run = ms(100);
   Driver limited = running(c);
-  CHECK(effect_names(limited.after(ms(100))) == "stop");
+  CHECK(effect_names(limited.after(ms(100))).empty());
   // The lease is still valid, so the guard has until it must report survivors.
   CHECK(effect_names(limited.after(c.timing.kill_after + half)).empty());
   CHECK(effect_names(limited.after(c.timing.kill_margin + Duration::seconds(3) - half)) ==
@@ -397,7 +412,7 @@ TEST_CASE("for a stop requested before exec, the guard's timeout counts from COM
   c.kill_after_signal = true;
   Driver d(c);
   static_cast<void>(d.step(granted()));
-  CHECK(effect_names(d.step(SignalArrived{.number = SIGTERM})) == "stop forward");
+  CHECK(effect_names(d.step(SignalArrived{.number = SIGTERM})) == "adopt stop forward");
   // The exec took longer than the grace period.
   static_cast<void>(d.after(c.timing.kill_after + c.timing.kill_margin + Duration::seconds(4)));
   CHECK(effect_names(d.step(Started{})).empty());

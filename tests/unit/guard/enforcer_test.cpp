@@ -329,7 +329,7 @@ TEST_CASE("if the runner dies, the job is signalled and then killed after the gr
           });
 }
 
-TEST_CASE("a stop request signals the whole tree and continues a stopped job") {
+TEST_CASE("a stop signals the whole tree and continues a stopped job") {
   enforce(
       [] {
         fork_and_run([] {
@@ -345,7 +345,7 @@ TEST_CASE("a stop request signals the whole tree and continues a stopped job") {
           enforcer.on_children(now);
           return listener.events == kStopped;
         }));
-        enforcer.feed(now, core::StopTree{.kill = TimePoint::never()});
+        enforcer.feed(now, core::RunnerGone{});
         // The handler can only run after a SIGCONT.
         EXPECT_IN_CHILD(wait_until([] { return shared_state->stop_signals[0] == 1; }));
         EXPECT_IN_CHILD(wait_until([&] {

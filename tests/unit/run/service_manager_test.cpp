@@ -124,18 +124,17 @@ TEST_CASE("a newline in the lock name cannot inject a notification") {
 
 TEST_CASE("STOPPING is sent once with a timeout extension, but not for a forwarded signal") {
   const std::vector<core::RunInput> inputs{core::StopDeadlineReached{}, core::GuardDied{},
-                                           core::CommandEnded{}};
-  for (std::size_t i = 0; i < inputs.size() + 2; ++i) {
+                                           core::CommandEnded{}, core::MaxRunReached{}};
+  for (std::size_t i = 0; i <= inputs.size(); ++i) {
     CAPTURE(i);
     NotifyFixture fixture(options());
     fixture.input(core::Begin{});
     fixture.input(core::Started{});
     fixture.effect(core::Forward{.signal = SIGTERM, .to = core::Recipient::session});
-    fixture.effect(core::StopTree{.kill = fixture.now, .signal = false});
+    fixture.effect(core::StopTree{.kill = fixture.now});
     CHECK(!contains(fixture.sent(), "STOPPING"));
     if (i < inputs.size()) fixture.input(inputs[i]);
     if (i == inputs.size()) fixture.effect(core::Lost{core::Loss::gone});
-    if (i > inputs.size()) fixture.effect(core::StopTree{.kill = fixture.now, .signal = true});
     // After COMMAND's exit, STOPPING is delayed.
     if (i == 2) CHECK(fixture.sent() == "");
     fixture.wake_until(fixture.now + Duration::seconds(1));
