@@ -15,6 +15,7 @@
 #include <span>
 #include <utility>
 
+#include "guard/nesting.h"
 #include "os/clock.h"
 #include "os/procfs.h"
 #include "os/spawn.h"
@@ -307,9 +308,11 @@ void Controller::take_over(TimePoint now, const os::ForeignChildren& foreign_chi
 
   // Find the tree through the runner's children, whose pids cannot be reused. COMMAND's pid and
   // process group ID may have been reused, because the guard may have reaped COMMAND.
-  enforcer_ = std::make_unique<Enforcer>(os::TreeSpec{.foreign_children = &foreign_children},
-                                         SIGKILL, core::StopSequence(Duration(), kTakeoverTimeout),
-                                         listener, spec_.cgroup);
+  const os::TreeSpec tree{.foreign_children = &foreign_children,
+                          .member_name = kJoinedName,
+                          .guard_name = kProcessName};
+  enforcer_ = std::make_unique<Enforcer>(
+      tree, SIGKILL, core::StopSequence(Duration(), kTakeoverTimeout), listener, spec_.cgroup);
 
   // Kill the tree without a grace period, because COMMAND must not run without a guard.
   enforcer_->feed(now, core::StopTree{.kill = now});
