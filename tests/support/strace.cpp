@@ -2,8 +2,8 @@
 
 #include <doctest/doctest.h>
 
+#include <algorithm>
 #include <map>
-#include <set>
 #include <sstream>
 
 #include "support/temp_dir.h"
@@ -12,23 +12,36 @@
 namespace redlock::test {
 namespace {
 
-/// Returns an empty vector until all traced processes have exited.
-std::vector<TracedCall> parsed(const std::string& content) {
+std::vector<std::string> strace_prefix(const std::string& log,
+                                       const std::vector<std::string>& options) {
+  // strace -D is killed by SIGALRM if its tracer takes more than 3 s to attach.
+  std::vector<std::string> args{"env", "--ignore-signal=ALRM", "strace", "-D", "-f", "-q", "-o",
+                                log};
+  args.insert(args.end(), options.begin(), options.end());
+  return args;
+}
+
+bool have_all_exited(const std::vector<TracedCall>& calls) {
+  std::map<pid_t, bool> exited;
+  for (const TracedCall& call : calls) exited[call.pid] = call.text.starts_with("+++");
+  return std::ranges::all_of(exited, [](const auto& process) { return process.second; });
+}
+
+}  // namespace
+
+std::vector<TracedCall> read_partial_strace(const std::string& log) {
   std::vector<TracedCall> calls;
-  std::set<pid_t> alive;
   std::map<pid_t, std::size_t> latest;
-  std::istringstream lines(content);
+  std::istringstream lines(read_file(log));
   for (std::string line; std::getline(lines, line);) {
     TracedCall call;
     std::istringstream args(line);
     if (!(args >> call.pid)) continue;
     std::getline(args >> std::ws, call.text);
     if (call.text.rfind("+++", 0) == 0) {
-      alive.erase(call.pid);
       calls.push_back(call);
       continue;
     }
-    alive.insert(call.pid);
     const std::size_t resumed = call.text.find(" resumed>");
     if (call.text.rfind("<...", 0) == 0 && resumed != std::string::npos) {
       TracedCall& begun = calls[latest[call.pid]];
@@ -43,18 +56,19 @@ std::vector<TracedCall> parsed(const std::string& content) {
     }
     calls.push_back(call);
   }
-  if (!alive.empty()) calls.clear();
   return calls;
 }
 
-}  // namespace
+std::vector<std::string> strace_until_exec(const std::string& log,
+                                           const std::vector<std::string>& options) {
+  std::vector<std::string> args = strace_prefix(log, options);
+  args.emplace_back("--detach-on=execve");
+  return args;
+}
 
 Launch under_strace(Launch launch, const std::string& log,
                     const std::vector<std::string>& options) {
-  // strace -D is killed by SIGALRM if its tracer takes more than 3 s to attach.
-  std::vector<std::string> args{"env", "--ignore-signal=ALRM", "strace", "-D", "-f", "-q", "-o",
-                                log};
-  args.insert(args.end(), options.begin(), options.end());
+  std::vector<std::string> args = strace_prefix(log, options);
   args.insert(args.end(), {"env", "--default-signal=ALRM"});
   // LeakSanitizer attaches to the process at its exit, which fails if it already has a tracer.
   return launch.under(args).env("LSAN_OPTIONS", "detect_leaks=0");
@@ -63,8 +77,8 @@ Launch under_strace(Launch launch, const std::string& log,
 std::vector<TracedCall> read_strace(const std::string& log) {
   std::vector<TracedCall> calls;
   const bool complete = wait_until([&] {
-    calls = parsed(read_file(log));
-    return !calls.empty();
+    calls = read_partial_strace(log);
+    return !calls.empty() && have_all_exited(calls);
   });
   REQUIRE_MESSAGE(complete, "incomplete trace (is strace installed?): " << read_file(log));
   return calls;

@@ -110,6 +110,18 @@ TEST_CASE("with -k, TERM during the wait for leftovers kills them but not daemon
   job.kill_all();
 }
 
+TEST_CASE("a success whose leftovers were terminated is reported") {
+  RedisServer server;
+  Run run = redlock(server, {"-v", "job", "sh", "-c", "sleep 100 &"}).start();
+  run.run_until([&run] { return contains(run.err(), "COMMAND exited"); });
+  run.signal(SIGTERM);
+  CHECK_EXIT(run.wait(), exit_with(0));
+  CHECK_MESSAGE(
+      contains(run.err(),
+               "leftover processes ended after a forwarded SIGTERM, which counts as a success"),
+      run.err());
+}
+
 TEST_CASE("after TERM, the lock stays held for a child in another session, as with su -c") {
   RedisServer server;
   const TempDir dir;
@@ -135,8 +147,7 @@ TEST_CASE("after TERM, --leftover kill and -k each stop a child in another sessi
     CAPTURE(option);
     const TempDir dir;
     const std::string pid = dir.file("pid");
-    // The child can get the signal first, so the shell must not exit when the child does.
-    const std::string work = "setsid sh -c 'echo $$ > " + pid + "; exec sleep 100' & sleep 100";
+    const std::string work = "setsid sh -c 'echo $$ > " + pid + "; exec sleep 100' & wait";
     Run run = redlock(server, {option, "job", "sh", "-c", work}).start();
     run.run_until([&] { return exists(pid) && read_file(pid).ends_with('\n'); });
     run.signal(SIGTERM);

@@ -139,6 +139,84 @@ TEST_CASE("a runner that resumes after the stop deadline does not blame its heal
   CHECK_MESSAGE(contains(run.err(), "in time (redlock-run was suspended"), run.err());
 }
 
+/// A job that runs `first` and then waits for end(), while its runner is stopped.
+struct JobOfStoppedRunner {
+  explicit JobOfStoppedRunner(const std::vector<std::string>& options,
+                              const std::string& first = ":")
+      : run(redlock(server, options)
+                .args({"job", "sh", "-c", first + "\nexec \"$0\" touch in await go", probe()})
+                .cwd(dir.path())
+                .start()) {
+    run.run_until([this] { return exists(dir.file("in")); });
+    command = run.command();
+    run.signal(SIGSTOP);
+    REQUIRE(wait_until([this] { return is_stopped(run.pid()); }));
+  }
+  void end() {
+    touch(dir.file("go"));
+    REQUIRE(wait_until([this] { return !is_running(command); }));
+  }
+  void await_expiry() {
+    REQUIRE(wait_until([this] { return !server.exists(kJobKey); }));
+  }
+  ProcessResult resume() {
+    run.signal(SIGCONT);
+    return run.wait();
+  }
+
+  RedisServer server;
+  TempDir dir;
+  Run run;
+  pid_t command = 0;
+};
+
+TEST_CASE("--max-run stops the job while the runner is stopped") {
+  JobOfStoppedRunner job({"--max-run", "1s", "--ttl", "5m"});
+  CHECK(wait_until([&job] { return !is_running(job.command); }));
+  CHECK_EXIT(job.resume(), exit_with(124));
+}
+
+TEST_CASE("a job that has ended under its lease succeeds even if the runner resumes after that") {
+  JobOfStoppedRunner job({"--ttl", "2s", "-k", "200ms", "--once-for", "today"},
+                         "setsid sleep 100 & echo $! > daemon");
+  job.end();
+  job.await_expiry();
+
+  const ProcessResult result = job.resume();
+  CHECK_EXIT(result, exit_with(0));
+  CHECK_MESSAGE(contains(result.err, "the lease expired after COMMAND had ended"), result.err);
+  CHECK(is_running(std::stoi(read_file(job.dir.file("daemon")))));
+  CHECK_EXIT(redlock(job.server, {"--once-for", "today", "job", "false"}).run(), exit_with(0));
+}
+
+TEST_CASE("a job that has outlived its lease while runner and guard were stopped has failed") {
+  JobOfStoppedRunner job({"--ttl", "2s"});
+  const pid_t guard = job.run.guard();
+  ::kill(guard, SIGSTOP);
+  job.await_expiry();
+  job.end();
+
+  ::kill(guard, SIGCONT);
+  REQUIRE(wait_until([guard] { return !is_running(guard); }));
+  CHECK_EXIT(job.resume(), exit_with(122));
+}
+
+TEST_CASE("a runner that stalls before it has seen COMMAND start does not blame the file system") {
+  RedisServer server;
+  Run run = redlock(server, {"--ttl", "2s", "job", "sleep", "100"})
+                .env("LD_PRELOAD", RR_SLOW_EXEC)
+                .env("RR_EXEC_DELAY_MS", "500")
+                .start();
+  const pid_t guard = run.guard();
+  REQUIRE(wait_until([guard] { return !children_of(guard).empty(); }));
+  run.signal(SIGSTOP);
+  REQUIRE(wait_until([guard] { return !is_running(guard); }));
+
+  run.signal(SIGCONT);
+  CHECK_EXIT(run.wait(), exit_with(122));
+  CHECK_MESSAGE(contains(run.err(), "in time (redlock-run was suspended"), run.err());
+}
+
 TEST_CASE("on a terminal, resuming only COMMAND also resumes the runner") {
   // cpulimit and debuggers do this.
   RedisServer server;

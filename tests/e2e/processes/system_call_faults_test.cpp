@@ -77,12 +77,6 @@ struct TracedStartup {
   static constexpr std::size_t kOthers = 2;
 };
 
-/// A system call of the runner, as strace counts them.
-struct Step {
-  std::string name;
-  int occurrence = 0;
-};
-
 /// The runner's system calls from the creation of its signalfd until COMMAND's startup is complete,
 /// or a sample of them.
 std::vector<Step> steps_to_command() {
@@ -128,9 +122,8 @@ std::vector<Run> signalled_at(const std::vector<Step>& steps, std::size_t first,
     runs.push_back(redlock(server, {"-w", "10s", "--ttl", ttl, "job" + number, probe(), "touch",
                                     dir.file(number), "await", dir.file("go")})
                        .env("RR_STEP", dir.path() + number)
-                       .under({"strace", "-D", "-o", dir.file("log" + number), "-e",
-                               "inject=" + steps[i].name + ":signal=" + signal +
-                                   ":when=" + std::to_string(steps[i].occurrence)})
+                       .under({"strace", "-D", "-o", dir.file("log" + number),
+                               steps[i].inject("signal=" + signal)})
                        .start());
   }
   return runs;
