@@ -93,12 +93,12 @@ pid_t ProcessTree::own_group() const {
   return group == group_ || group == main_ ? group : 0;
 }
 
-/// Whether a listed process in `group` has a listed parent that is not in it.
-bool ProcessTree::has_parent_outside(pid_t group) {
-  return std::ranges::any_of(members(), [group](const Member& member) {
-    if (member.parent == nullptr || member.nested) return false;
-    const pid_t parents = ::getpgid(member.parent->pid);
-    return parents > 0 && parents != group && ::getpgid(member.pid) == group;
+/// Whether signalling all of `group` first would keep the order of deliver_in_order().
+bool ProcessTree::can_signal_first(pid_t group) {
+  return std::ranges::none_of(members(), [group](const Member& member) {
+    if (!member.selected || !member.is_parent) return false;
+    const pid_t actual = ::getpgid(member.pid);
+    return member.deferred || (actual >= 0 && actual != group);
   });
 }
 
@@ -230,6 +230,7 @@ bool ProcessTree::identify(Member& member) {
   const bool is_parent_ours = parent.identified || parent.parent == nullptr;
   member.identified = (is_parent_ours && stat.parent == parent.pid) || stat.parent == ::getpid();
   member.start_time = stat.start_time;
+  member.stopped = stat.state == 'T';
   return member.identified;
 }
 
@@ -269,68 +270,82 @@ bool ProcessTree::is_nested_guard(const Member& member) const {
 
 /// Lists and identifies the whole tree. That must precede the first signal: a dying process orphans
 /// its children, and a handler may start a cleanup, which must not be signalled.
-///
-/// Returns the first member of a linked list in depth-first order. Younger siblings come first, so
-/// that the reader of a pipeline gets the signal before the writer's death looks like EOF to it.
-ProcessTree::Member* ProcessTree::list_recipients() {
+void ProcessTree::list_recipients(bool session_only) {
   constexpr int kListings = 3;
-  Member* first = nullptr;
   for (int listing = 0; listing < kListings; ++listing) {
     const std::uint64_t failures = failed_read_count();
     list_all();
-
-    first = nullptr;
-    const Member* previous_parent = nullptr;
-    for (Member& member : members()) {
-      Member* const parent = member.parent;
-      member.next = std::exchange(parent != nullptr ? parent->next : first, &member);
-      if (parent == nullptr) continue;
-
-      identify(member);
-      // Only a process with children can be a guard that matters, and one check of it suffices.
-      if (std::exchange(previous_parent, parent) != parent && !parent->nested)
-        parent->nested = is_nested_guard(*parent);
-      member.nested = parent->nested;
-    }
+    for (Member& member : members()) identify(member);
     if (failed_read_count() == failures) break;
   }
-  return first;
+  if (!main_reaped_ && find(main_) == nullptr) add(main_, nullptr);
+
+  for (Member& member : members()) {
+    member.selected = !session_only || in_session(member.pid);
+    member.is_parent = member.pid == main_;
+    Member* const parent = member.parent;
+    if (parent == nullptr) continue;
+
+    if (!parent->is_parent && !parent->nested) parent->nested = is_nested_guard(*parent);
+    parent->is_parent = true;
+    member.nested = parent->nested;
+
+    // The kernel sends SIGHUP to a process group that has a stopped member when it is orphaned, so
+    // the ancestors must stay alive until that member has been continued.
+    if (!member.stopped || member.nested || ::getpgid(member.pid) == ::getpgid(main_)) continue;
+    for (Member* ancestor = parent; ancestor != nullptr; ancestor = ancestor->parent)
+      ancestor->deferred = true;
+  }
 }
 
-/// Signals COMMAND's process group with one kill(), which cannot race with fork, and then all other
-/// members individually.
+/// Signals all parents before any process without children. In a pipeline, the death of one step
+/// ends the steps of other scripts, through EOF or SIGPIPE. Among the rest the youngest comes
+/// first, because that is the reader, which would take EOF for the end of the data.
+void ProcessTree::deliver_in_order(int signal) {
+  for (Member& member : members()) {
+    if (member.selected && member.is_parent && signal != SIGCONT)
+      deliver(member, member.deferred ? SIGSTOP : signal);
+  }
+  for (std::size_t i = count_; i-- > 0;) {
+    Member& member = members_[i];
+    if (member.selected && !member.is_parent && signal != SIGCONT) deliver(member, signal);
+  }
+  if (signal == SIGSTOP) return;
+
+  for (std::size_t i = count_; i-- > 0;) {
+    Member& member = members_[i];
+    if (!member.selected) continue;
+    if (member.deferred && signal != SIGCONT) deliver(member, signal);
+    if (signal == SIGKILL) continue;
+
+    if (member.pid == main_ && !member.deferred) {
+      signal_main(SIGCONT);
+    } else {
+      deliver(member, SIGCONT);
+    }
+  }
+}
+
+/// If the order permits, signals COMMAND's process group with one kill(), which cannot race with
+/// fork. All other members are signalled individually.
 void ProcessTree::signal_members(int signal, bool session_only) {
   if (signal == SIGKILL) return kill_members(session_only);
 
-  Member* const first = list_recipients();
-  pid_t group = own_group();
-  if (group != 0 && has_parent_outside(group)) group = 0;
-
-  const auto signal_group_or_main = [this, group](int number) {
-    if (group == 0) return signal_main(number);
-    ::kill(-group, number);
-  };
+  list_recipients(session_only);
   // Nested runs forward the signal to their trees themselves, except for SIGSTOP and SIGCONT.
-  const bool skips_nested = signal != SIGSTOP && signal != SIGCONT;
-  const auto needs_own_signal = [&](const Member& member) {
-    if (member.pid == main_ || (member.nested && skips_nested)) return false;
-    if (group != 0 && ::getpgid(member.pid) == group) return false;
-    return !session_only || in_session(member.pid);
-  };
-
-  if (signal != SIGCONT) {
-    signal_group_or_main(signal);
-    for (Member* member = first; member != nullptr; member = member->next) {
-      if (needs_own_signal(*member)) deliver(*member, signal);
-    }
+  for (Member& member : members()) {
+    if (member.nested && signal != SIGSTOP && signal != SIGCONT) member.selected = false;
   }
 
-  if (signal != SIGSTOP) {
-    for (std::size_t i = count_; i-- > 0;) {
-      if (needs_own_signal(members_[i])) deliver(members_[i], SIGCONT);
-    }
-    signal_group_or_main(SIGCONT);
+  const pid_t group = own_group();
+  if (group == 0 || !can_signal_first(group)) return deliver_in_order(signal);
+
+  if (signal != SIGCONT) ::kill(-group, signal);
+  for (Member& member : members()) {
+    if (::getpgid(member.pid) == group) member.selected = false;
   }
+  deliver_in_order(signal);
+  if (signal != SIGSTOP) ::kill(-group, SIGCONT);
 }
 
 /// Stops only COMMAND's process group and the guards of nested runs beforehand. Any other group
@@ -340,7 +355,7 @@ void ProcessTree::kill_members(bool session_only) {
   // Stop the process group first, because a fork storm would slow down the listing.
   const pid_t group = own_group();
   if (group != 0) ::kill(-group, SIGSTOP);
-  Member* const first = list_recipients();
+  list_recipients(session_only);
 
   // A guard whose runner dies signals its tree, which would interrupt a step of a script's cleanup.
   const auto signal_nested_guards = [this](int signal) {
@@ -350,10 +365,7 @@ void ProcessTree::kill_members(bool session_only) {
   };
   signal_nested_guards(SIGSTOP);
 
-  signal_main(SIGKILL);
-  for (Member* member = first; member != nullptr; member = member->next) {
-    if (!session_only || in_session(member->pid)) deliver(*member, SIGKILL);
-  }
+  deliver_in_order(SIGKILL);
   if (group != 0) ::kill(-group, SIGKILL);
 
   // The guards outside the session have survived, and still have to stop their daemons.

@@ -4,8 +4,9 @@
 //
 // Invariants
 // (1) A process gets a signal no later than its children. Otherwise a shell could see its child
-//     die, and run the next line of its script. Only SIGCONT goes in the opposite order, so that a
-//     parent does not find its child still stopped.
+//     die, and run the next line of its script. A parent that must not die yet gets SIGSTOP in its
+//     place: see list_recipients(). SIGCONT goes in the opposite order, so that a parent does not
+//     find its child still stopped.
 // (2) No process outside the tree is signalled, even if a PID is reused. The PID of a direct child
 //     is reserved until this process reaps it. COMMAND is reaped last, which also reserves its
 //     process group ID. Other descendants are identified by their start time, which survives
@@ -118,15 +119,19 @@ class ProcessTree {
   // A process of the tree. It has no initializers, so that constructing the array touches no pages.
   struct Member {
     pid_t pid;
-    /// start_time is valid: see identify().
-    bool identified;
-    /// The guard of a nested run, or a descendant of one. Set by list_recipients().
-    bool nested;
-    std::uint64_t start_time;
     /// An earlier entry of the listing; nullptr for a child of this process.
     Member* parent;
-    /// The next recipient: see list_recipients().
-    Member* next;
+
+    // Set by identify().
+    std::uint64_t start_time;
+    bool identified;
+    bool stopped;
+
+    // Set by list_recipients().
+    bool is_parent;  ///< it has children, or is COMMAND
+    bool nested;     ///< the guard of a nested run, or a descendant of one
+    bool deferred;   ///< it is stopped at first, and signalled after its descendants
+    bool selected;   ///< deliver_in_order() signals it
   };
   // The most processes in one listing. Larger trees are handled in several passes.
   static constexpr std::size_t kCapacity = 8192;
@@ -138,12 +143,13 @@ class ProcessTree {
   template <class Visit>
   bool walk(const Visit& visit);
   void list_all();
-  Member* list_recipients();
+  void list_recipients(bool session_only);
+  void deliver_in_order(int signal);
   void signal_members(int signal, bool session_only);
   void kill_members(bool session_only);
   bool is_nested_guard(const Member& member) const;
   pid_t own_group() const;
-  bool has_parent_outside(pid_t group);
+  bool can_signal_first(pid_t group);
   void add(pid_t pid, Member* parent);
   bool add_children_of(Member* parent);
   void add_by_scan();

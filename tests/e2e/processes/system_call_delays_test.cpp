@@ -33,6 +33,26 @@ TEST_CASE("loops, background steps and pipelines do not continue after TERM") {
   }
 }
 
+TEST_CASE("a script in a pipeline does not continue when the other side is terminated") {
+  for (const char* script :
+       {"{ yes; : > continued; } | { read -r line; exec dump; }",
+        "timeout 1h sh -c 'yes; : > continued' | { read -r line; exec dump; }",
+        "sleep 100 | timeout 1h sh -c '(: > ready; exec cat); : > continued'"}) {
+    for (const char* group : {"--pgrp=own", "--pgrp=share"})
+      check_each_call({.script = script, .options = {group}, .calls = kSignalCalls});
+  }
+}
+
+TEST_CASE("a suspended script in another process group gets TERM, and no HUP") {
+  check_each_call({.script = R"(
+    (until [ -s pids ] && grep -q ' T ' /proc/$(cat pids)/stat; do sleep 0.02; done; : > ready) &
+    perl -e 'setpgrp; exec @ARGV' sh -c '
+      trap "echo clean; exit" TERM; echo $$ > pids; kill -STOP $$; : > continued'
+    : > continued)",
+                   .out = "clean\n",
+                   .calls = kSignalCalls});
+}
+
 TEST_CASE("a parent that has left COMMAND's process group gets TERM before its child in it") {
   check_each_call({.script = "perl -e 'fork or exec qw(sleep 100); setpgrp; open F, q(>ready); "
                              "wait; open F, q(>continued)'; : > continued",
