@@ -480,8 +480,7 @@ bool Supervision::in_main_grace_period() const {
 void Supervision::forward_to_leftovers(const SignalArrived& signal) {
   const bool from_terminal = signal.from_kernel && config_.shares_terminal;
   const bool terminates = requests_termination(signal.number);
-  // COMMAND's status does not show that the signal may have interrupted the work of these
-  // processes.
+  // COMMAND's status does not show that the signal may have interrupted their work.
   if (terminates || signal.number == SIGHUP) forwarded_signal_ = signal.number;
 
   if (terminates && in_main_grace_period()) {

@@ -293,8 +293,11 @@ void Process::send(Event message) {
 
 void Process::report(const Event& event) {
   if (event.type == Event::Type::stop_changed) return report_stop_change(event);
-  // A stopped COMMAND that exits has been continued, but waitid(2) no longer reports that.
-  if (event.type == Event::Type::exited && page_.stopped_by.load() != 0)
+  // COMMAND is no longer stopped once it has ended, but waitid(2) then reports only the end.
+  // After the stop deadline the runner stays suspended, so that `fg` reports the lost lease.
+  const bool has_ended = event.type == Event::Type::exited || event.type == Event::Type::killed ||
+                         event.type == Event::Type::dumped_core;
+  if (has_ended && page_.stopped_by.load() != 0 && !page_.stop_deadline_passed.load())
     report_stop_change({.type = Event::Type::stop_changed});
   if (event.type == Event::Type::stop_deadline) page_.stop_deadline_passed.store(true);
   send(event);

@@ -176,6 +176,15 @@ TEST_CASE("--max-run stops the job while the runner is stopped") {
   CHECK_EXIT(job.resume(), exit_with(124));
 }
 
+TEST_CASE("--max-run ends a run that is suspended together with COMMAND") {
+  RedisServer server;
+  CHECK_EXIT(redlock(server, {"--pgrp", "share", "--max-run", "500ms", "-k", "0", "job", "sh", "-c",
+                              "kill -STOP $$"})
+                 .run(),
+             exit_with(124));
+  CHECK(only_records_left(server));
+}
+
 TEST_CASE("a job that has ended under its lease succeeds even if the runner resumes after that") {
   JobOfStoppedRunner job({"--ttl", "2s", "-k", "200ms", "--once-for", "today"},
                          "setsid sleep 100 & echo $! > daemon");
