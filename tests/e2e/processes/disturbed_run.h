@@ -55,8 +55,6 @@ struct Scenario {
   std::string fault = "delay_enter=60ms";
   /// How many consecutive calls are disturbed.
   int count = 1;
-  /// Only calls whose trace contains this are disturbed.
-  std::string argument = {};
 };
 
 /// strace disturbs `step` in every process. This is the moment when the `rank`th has reached it.
@@ -100,7 +98,7 @@ class Trial {
       if (call.name.empty()) continue;
       const Step step{call.name, ++occurrences[call.pid][call.name]};
       const int rank = ++ranks[step];
-      if (has_begun && contains(call.text, scenario_.argument)) points.push_back({step, rank});
+      if (has_begun) points.push_back({step, rank});
       has_begun = has_begun || call.name == "socketpair";
     }
     return points;

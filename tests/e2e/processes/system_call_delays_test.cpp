@@ -168,8 +168,7 @@ TEST_CASE("the lock outlasts background work even while /proc cannot be read") {
                    .history = "  ok",
                    .calls = "openat",
                    .fault = "error=ENFILE",
-                   .count = 6,
-                   .argument = "/proc/"});
+                   .count = 6});
 }
 
 TEST_CASE("a job that has ended is not stopped by a --max-run that passes during a delay") {
