@@ -39,7 +39,7 @@ std::string short_help() {
 Of the hosts that share a server and have this crontab line, one runs the job:
   30 2 * * * redlock-run -q --schedule '30 2 * * *' dump -c 'dump-db > db.sql'
 
-See redlock-run --help for all options, and man redlock-run-guide for tasks.
+All options: --help. Manual: man redlock-run-guide, or man/ in the source tree.
 )";
 }
 
@@ -74,6 +74,7 @@ Exit status: that of COMMAND, 0 if the scheduled time or ID has succeeded, or
    71 system error         122 lease lost           127 COMMAND not found
 
 Full documentation: man redlock-run-guide, man redlock-run
+If the man pages are not installed, read them in man/ in the source tree.
 )";
 }
 

@@ -16,6 +16,11 @@ TEST_CASE("-h fits in 24 lines and lists the common options") {
   CHECK(std::count(text.begin(), text.end(), '\n') <= 24);
 }
 
+TEST_CASE("-h and --help say where the manual is on a host without the man pages") {
+  for (const Information help : {Information::short_help, Information::long_help})
+    CHECK(text_of(help).find("man/ in the source tree") != std::string::npos);
+}
+
 TEST_CASE("-h and --help fit in 80 columns") {
   std::istringstream lines(text_of(Information::short_help) + text_of(Information::long_help));
   for (std::string line; std::getline(lines, line);) CHECK_MESSAGE(line.size() <= 80, line);
