@@ -112,6 +112,20 @@ class CiRunner {
   }
 };
 
+/// Sends the signals of a cancellation. GitLab signals the job's process group. GitHub Actions
+/// signals the step's process, and escalates until that has ended.
+void cancel_pipeline(Run& job, bool github) {
+  if (!github) {
+    ::kill(-job.pid(), SIGTERM);
+    return;
+  }
+
+  const auto running = [&job] { return !job.ended(); };
+  job.signal(SIGINT);
+  if (holds_for(milliseconds(7500), running)) job.signal(SIGTERM);
+  if (holds_for(milliseconds(2500), running)) job.signal(SIGKILL);
+}
+
 TEST_CASE("CI: two pipelines deploy and verify sequentially, and the second names the first") {
   SKIP_UNLESS(is_privileged());
   for (const bool github : {true, false}) {
@@ -207,30 +221,47 @@ TEST_CASE("CI: a cancellation frees the lock, even if the step has started a dae
         "setsid sh -c 'echo daemon >> /srv/ran; exec sleep 600' > /dev/null 2>&1 &\nwait\n");
     Run job = runner.deployment(github).start();
     job.run_until([&] { return !runner.sandbox.ran().empty(); });
-    // GitHub Actions signals the step's process, and GitLab the job's process group.
-    ::kill(github ? job.pid() : -job.pid(), github ? SIGINT : SIGTERM);
-    CHECK_EXIT(job.wait(), killed_by(github ? SIGINT : SIGTERM));
+    cancel_pipeline(job, github);
+    CHECK_EXIT(job.wait(), github ? exit_with(1) : killed_by(SIGTERM));
     CHECK(wait_until([&] { return !runner.sandbox.server().exists("lock:deploy-production"); }));
     CHECK(runner.sandbox.ran() == "daemon\n");
   }
 }
 
-TEST_CASE("CI: a canceled deployment finishes its rollback before the lock is released") {
+TEST_CASE("CI: a canceled step finishes its rollback under the lock, and runs no further command") {
   SKIP_UNLESS(is_privileged());
   for (const bool github : {true, false}) {
     CAPTURE(github);
     CiRunner runner(kGroupMember);
+    // With the status 0, `bash -e` would not end the step.
     runner.set_deployment(
-        "trap 'trap - TERM; sleep 1 && echo rolled back >> ran; exit 1' TERM\n"
+        "trap 'trap - INT TERM; sleep 1 && echo rolled back >> ran; exit 0' INT TERM\n"
         "echo begin >> ran\nwhile :; do sleep 0.1; done\n");
     Run job = runner.deployment(github).start();
     job.run_until([&] { return !runner.sandbox.ran().empty(); });
 
-    ::kill(github ? job.pid() : -job.pid(), SIGTERM);
+    cancel_pipeline(job, github);
     CHECK(wait_until([&] { return !runner.sandbox.server().exists("lock:deploy-production"); }));
     CHECK(runner.sandbox.ran() == "begin\nrolled back\n");
     CHECK_MESSAGE(!contains(job.err(), "--leftover"), job.err());
+    CHECK_EXIT(job.wait(), github ? exit_with(1) : killed_by(SIGTERM));
   }
+}
+
+TEST_CASE("GitHub: a rollback that takes too long is interrupted, and the step ends") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(full_size());
+  CiRunner runner(kGroupMember);
+  runner.set_deployment(
+      "trap 'echo rollback >> ran; sleep 600; echo rolled back >> ran; exit' INT\n"
+      "echo begin >> ran\nwhile :; do sleep 0.1; done\n");
+  Run job = runner.github_step().start();
+  job.run_until([&] { return !runner.sandbox.ran().empty(); });
+
+  cancel_pipeline(job, true);
+  CHECK_EXIT(job.wait(), exit_with(1));
+  CHECK(runner.sandbox.ran() == "begin\nrollback\n");
+  CHECK(!runner.sandbox.server().exists("lock:deploy-production"));
 }
 
 TEST_CASE("CI: a server in the background does not keep the step from ending") {
