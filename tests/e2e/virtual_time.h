@@ -62,6 +62,9 @@ class VirtualTime {
     server.restart_empty_with({"--user", "default", "on", "nopass", "~*", "&*", "+@all", "-time"});
   }
 
+  /// How far the clocks of the programs are ahead of the real one.
+  std::int64_t offset_seconds() const { return offset_; }
+
   /// The host name of the following launches.
   std::string host = "web1";
 

@@ -204,10 +204,11 @@ TEST_CASE("only the installation instructions depend on where the program is ins
 }
 
 /// Without -c, a redirection or pipe that a user appends would take effect on every host.
-TEST_CASE("every crontab line for a job uses -q, --schedule and -c, and no -E") {
+TEST_CASE("every crontab line for a scheduled job uses -q, --schedule and -c, and no -E") {
   std::string text = redlock({"-h"}).run().out;
   CHECK(contains(text, " * * * redlock-run "));
   for (const std::string& path : user_documents()) text += source_text(path);
+  text = replace_all(text, guide("Keep a worker alive", "redlock-run "), "");
   int seen = 0;
   for (const std::string& line : lines_of(text)) {
     const std::size_t program = line.find("redlock-run ");

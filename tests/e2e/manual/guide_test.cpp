@@ -1,5 +1,5 @@
-// Runs the commands of redlock-run-guide(7) verbatim. recipes_cron_test.cpp and
-// recipes_monitoring_test.cpp run its crontabs.
+// Runs the commands of redlock-run-guide(7) verbatim. guide_conversion_test.cpp,
+// recipes_cron_test.cpp and recipes_monitoring_test.cpp run its crontabs.
 #include <doctest/doctest.h>
 #include <signal.h>
 

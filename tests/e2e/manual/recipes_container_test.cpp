@@ -78,6 +78,14 @@ TEST_CASE("container: one of two replicas runs, and the other takes over when it
   first.run_until([&] { return sandbox.ran() == one_run; });
   Run second = container.start();
   second.run_until([&] { return sandbox.server().exists("{lock:consumer}:waiters"); });
+
+  // A reload signal terminates a standby.
+  Run third = container.start();
+  third.run_until(
+      [&] { return sandbox.server().command({"ZCARD", "{lock:consumer}:waiters"}).integer == 2; });
+  ::kill(children_of(third.pid()).at(0), SIGHUP);
+  CHECK_EXIT(third.wait(), exit_with(128 + SIGHUP));
+
   stop_container(first);
   CHECK_EXIT(first.wait(), exit_with(143));
   CHECK(sandbox.read("/srv/tasks") == "finished\n");

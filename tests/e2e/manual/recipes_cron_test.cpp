@@ -1,4 +1,5 @@
-// Runs the documented crontabs under Debian's cron, with a preloaded clock that skips the wait.
+// Runs the documented crontabs under Debian's cron. guide_conversion_test.cpp has those that depend
+// on the host or the date.
 #include <doctest/doctest.h>
 
 #include <array>
@@ -7,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "e2e/manual/cron_daemon.h"
 #include "e2e/recipes_zone.h"
 #include "support/document.h"
 #include "support/lock_run.h"
@@ -17,36 +19,6 @@
 
 namespace redlock::test {
 namespace {
-
-constexpr long kHalfPastTwo = 1'797'474'600;  // 2026-12-17 02:30 UTC
-
-/// $1 is the crontab, $2 the start time, $3 the path of the next_minute library, $4 the crontab's
-/// owner, $5 the host name.
-constexpr const char* kCron = R"(
-set -e
-hostname "$5"
-mount -t tmpfs tmpfs /run
-mount -t tmpfs tmpfs /var/spool/cron
-mkdir -m 1730 /var/spool/cron/crontabs
-chgrp crontab /var/spool/cron/crontabs
-printf %s "$1" | crontab -u "$4" -
-exec env -i TZ=UTC RR_TIME="$2" LD_PRELOAD="$3" /usr/sbin/cron -f
-)";
-
-/// Starts cron on a simulated host whose clock immediately reaches 02:30. Jobs read the real clock,
-/// so they get `zone` as TZ, which cron itself ignores. By default the host has a new name.
-Run start_cron(const Sandbox& sandbox, const std::string& crontab, const std::string& zone,
-               std::string host = "") {
-  static int hosts = 0;
-  if (host.empty()) host = "web" + std::to_string(++hosts);
-  const std::string library = "/srv/next_minute.so";  // the sandbox may hide the build directory
-  if (!sandbox.exists(library)) sandbox.write(library, read_file(RR_NEXT_MINUTE));
-  return Launch({"unshare", "--mount", "--uts", "sh", "-c", kCron, "sh",
-                 "TZ=" + zone + "\n" + crontab, std::to_string(kHalfPastTwo - 30), library,
-                 sandbox.user(), host})
-      .under(sandbox.command_prefix())
-      .start();
-}
 
 /// Waits until the server has received `requests` requests and all cron jobs have exited.
 void wait_for_jobs(Sandbox& sandbox, Run& cron, long long requests) {
@@ -68,9 +40,8 @@ void run_cron(Sandbox& sandbox, const std::string& crontab, const std::string& z
 /// Selects the crontab with which the README, the guide and the reference begin.
 const std::string kNightlyLine = "30 2 * * * redlock-run -q --schedule '30 2 * * *' nightly ";
 
-/// The recipe's lines, after the PATH that the guide prescribes.
 std::string recipe_crontab(const std::string& heading, const std::string& text) {
-  return line_in(guide("Convert a crontab", kNightlyLine), "PATH=") + "\n" + recipe(heading, text);
+  return with_path(recipe(heading, text));
 }
 
 TEST_CASE("the introductory crontab runs once each night, and the other host leaves its output") {
@@ -136,8 +107,10 @@ TEST_CASE("converted lines keep their quotes, % and input, and record a failure 
   sandbox.write("/usr/local/bin/mail", "#!/bin/sh\necho \"$*: $(cat)\" >> /srv/sent\n", 0755);
   sandbox.write("/usr/local/bin/dump-db", "#!/bin/sh\nexit 3\n", 0755);
   const std::string zone = NightlyZones().first_night();
+  const std::string crontab = with_path(
+      guide("Quoting", "stamp") + guide("Does status 0 mean that the work is done?", "pipefail"));
   for (const long long requests : {6, 3}) {
-    run_cron(sandbox, guide("Convert a crontab", "set -o pipefail"), zone, requests);
+    run_cron(sandbox, crontab, zone, requests);
     CHECK(sandbox.ran() == "stamp: date [+%F %R]\n");
     CHECK(sandbox.read("/srv/sent") == "-s Tapes ops: Change them.\n");
   }
@@ -178,6 +151,7 @@ TEST_CASE("the forms that the guide warns about hide a failure, and their replac
   SKIP_UNLESS(has_program("dash", "dash"));
   const Sandbox sandbox(kGroupMember);
   sandbox.write("/usr/local/bin/job", "#!/bin/sh\nexit 1\n", 0755);
+  sandbox.write("/usr/local/bin/cleanup", "#!/bin/sh\n", 0755);
   const auto check_status = [&sandbox](const std::string& command, int status) {
     CAPTURE(command);
     CHECK(contains(source_text(kGuidePage), "`" + command + "`"));
@@ -185,9 +159,10 @@ TEST_CASE("the forms that the guide warns about hide a failure, and their replac
         sandbox.launch({"redlock-run", "job", "-c", command}).env("SHELL", "/bin/dash").run(),
         exit_with(status));
   };
-  for (const char* hiding : {"job || echo failed", "job &", "job &> /dev/null"})
+  for (const char* hiding : {"job; cleanup", "job || echo failed", "job &", "job &> /dev/null"})
     check_status(hiding, 0);
-  for (const char* replacement : {"job || { echo failed; exit 1; }", "job", "job > /dev/null 2>&1"})
+  for (const char* replacement : {"job; s=$?; cleanup; exit $s", "job || { echo failed; exit 1; }",
+                                  "job", "job > /dev/null 2>&1"})
     check_status(replacement, 1);
 }
 

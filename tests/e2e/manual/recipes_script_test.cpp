@@ -141,6 +141,20 @@ TEST_CASE("the wrapper finds its script through links and PATH, with BusyBox and
   }
 }
 
+TEST_CASE("a wrapped script finds the occurrence and the slot of its caller under other names") {
+  SKIP_UNLESS(is_privileged());
+  const Sandbox sandbox(kGroupMember);
+  sandbox.write("/srv/import", script_wrapper(), 0755);
+  sandbox.write("/srv/import.real", "#!/bin/sh\nenv | grep -E '^REDLOCK_(OCCURRENCE|SLOT)'\n",
+                0755);
+
+  CHECK(sandbox.shell("redlock-run --once-for 4.2 job ./import").run().out ==
+        "REDLOCK_OCCURRENCE_OUTER=4.2\n");
+  CHECK(sandbox.shell("redlock-run --slots 2 pool ./import")
+            .run()
+            .out.starts_with("REDLOCK_SLOT_OUTER="));
+}
+
 TEST_CASE("a wrapper that repeats the caller's shell passes on its options") {
   SKIP_UNLESS(is_privileged());
   const FlockScript script{"/bin/sh", "",

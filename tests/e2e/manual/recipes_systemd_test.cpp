@@ -341,6 +341,24 @@ TEST_CASE("existing timer: several Exec lines run on one host, and a failure is 
   CHECK(contains(monitor.run().out, "app-cleanup: overdue"));
 }
 
+TEST_CASE("existing timer: a host that fails its condition leaves the run to the primary") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("systemctl", "systemd"));
+  const CleanupTimer timer;
+  const std::string condition = "ExecCondition=is-primary";
+  CHECK(contains(source_text(kRecipesPage), "`" + condition + "`"));
+  timer.add(condition + "\n");
+  timer.sandbox.write("/usr/local/bin/is-primary", "#!/bin/sh\n[ -e /run/primary ]\n", 0755);
+  const SystemdHost standby(timer.sandbox);
+  const SystemdHost primary(timer.sandbox);
+  CHECK_EXIT(primary.shell("touch /run/primary").run(), exit_with(0));
+
+  standby.systemctl("start app-cleanup");
+  CHECK(timer.sandbox.read("/srv/log") == "");
+  primary.systemctl("start app-cleanup");
+  CHECK(timer.sandbox.read("/srv/log") == "daemon: cleanup --expired\n");
+}
+
 /// Waits until `unit` has failed for good, after three attempts and no others.
 void check_failed_after_retries(const Sandbox& sandbox, const std::string& unit) {
   sandbox.write(drop_in_path(unit, "z-quick"), "[Service]\nRestartSec=100ms\n");

@@ -1,0 +1,48 @@
+// Runs a crontab under Debian's cron, with a preloaded clock that skips the wait.
+#pragma once
+
+#include <string>
+
+#include "support/document.h"
+#include "support/launch.h"
+#include "support/sandbox.h"
+#include "support/temp_dir.h"
+
+namespace redlock::test {
+
+inline constexpr long kHalfPastTwo = 1'797'474'600;  // 2026-12-17 02:30 UTC
+
+/// $1 is the crontab, $2 the start time, $3 the path of the next_minute library, $4 the crontab's
+/// owner, $5 the host name.
+inline constexpr const char* kCron = R"(
+set -e
+hostname "$5"
+mount -t tmpfs tmpfs /run
+mount -t tmpfs tmpfs /var/spool/cron
+mkdir -m 1730 /var/spool/cron/crontabs
+chgrp crontab /var/spool/cron/crontabs
+printf %s "$1" | crontab -u "$4" -
+exec env -i TZ=UTC RR_TIME="$2" LD_PRELOAD="$3" /usr/sbin/cron -f
+)";
+
+/// Starts cron on a simulated host whose clock immediately reaches 02:30. Jobs read the real clock,
+/// so they get `zone` as TZ, which cron itself ignores. By default the host has a new name.
+inline Run start_cron(const Sandbox& sandbox, const std::string& crontab, const std::string& zone,
+                      std::string host = "") {
+  static int hosts = 0;
+  if (host.empty()) host = "web" + std::to_string(++hosts);
+  const std::string library = "/srv/next_minute.so";  // the sandbox may hide the build directory
+  if (!sandbox.exists(library)) sandbox.write(library, read_file(RR_NEXT_MINUTE));
+  return Launch({"unshare", "--mount", "--uts", "sh", "-c", kCron, "sh",
+                 "TZ=" + zone + "\n" + crontab, std::to_string(kHalfPastTwo - 30), library,
+                 sandbox.user(), host})
+      .under(sandbox.command_prefix())
+      .start();
+}
+
+/// `lines`, after the PATH that the guide prescribes.
+inline std::string with_path(const std::string& lines) {
+  return line_in(guide("Convert a crontab", "PATH="), "PATH=") + "\n" + lines;
+}
+
+}  // namespace redlock::test
