@@ -106,7 +106,7 @@ TEST_CASE("container: the probe passes on a standby, and checks the application 
   const auto probe = [](const Run& run) {
     const std::string init = std::to_string(children_of(run.pid()).at(0));
     return Launch(array_in(recipe("Container image", "livenessProbe"), "command: "))
-        .under({"nsenter", "-t", init, "--mount", "--pid"})
+        .under({"nsenter", "-t", init, "--mount", "--pid", "--root"})
         .run();
   };
   Run leader = container.start();
