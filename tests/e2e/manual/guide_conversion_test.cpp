@@ -266,10 +266,10 @@ TEST_CASE("conversion: a worker has one copy, is replaced after it exits, and ca
   const Sandbox& sandbox = fleet.sandbox;
   // The worker leaves a child behind, which must not keep the lock.
   fleet.write_job("worker", "echo started; sleep 600 &",
-                  "until rm crash; do sleep 0.05; done; exit 1");
+                  "until [ -e crash-$(hostname) ]; do sleep 0.05; done; exit 1");
   const std::string line = guide("Keep a worker alive", "redlock-run ");
-  const auto crash = [&sandbox](Run& cron) {
-    sandbox.write("/srv/crash", "");
+  const auto crash = [&sandbox](const std::string& host, Run& cron) {
+    sandbox.write("/srv/crash-" + host, "");
     cron.run_until([&cron] { return children_of(cron.pid()).empty(); });
   };
 
@@ -281,7 +281,7 @@ TEST_CASE("conversion: a worker has one copy, is replaced after it exits, and ca
   }
   CHECK_SAFETY(sandbox.ran() == "7 web1\n");
 
-  crash(first);
+  crash("web1", first);
   fleet.advance_minutes(1);
   Run second = fleet.start("web2", line);
   second.run_until([&] { return lines_of(sandbox.ran()).size() > 1; });
@@ -291,7 +291,7 @@ TEST_CASE("conversion: a worker has one copy, is replaced after it exits, and ca
   fleet.administer("redlock-run --schedule @daily other true");
   CHECK(fleet.alarms() == "");
   CHECK_SAFETY(sandbox.ran() == "7 web1\n9 web2\n");
-  crash(second);
+  crash("web2", second);
 }
 
 }  // namespace
