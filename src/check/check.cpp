@@ -105,7 +105,7 @@ void check_scripts(const config::Config& config, const MasterCheck& node,
   if (!node.facts.tried || has_failure(findings)) return;
 
   const std::optional<Finding> problem =
-      run_trial(config, client, node, node.key, node.facts.record_error.empty());
+      run_trial(config, client, node, node.key, node.facts.error_of(Access::record).empty());
   findings.push_back(problem.value_or(Finding{Severity::good, "scripts", "trial runs succeeded"}));
 }
 

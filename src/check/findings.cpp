@@ -101,8 +101,7 @@ class ServerChecks {
 
     for (const auto& [command, error] : facts_.failures) check(command, error);
     if (facts_.failures.contains("eval")) return;
-    for (const std::string& error : facts_.key_errors()) check("eval", error);
-    check("eval", facts_.other_lock_error);
+    for (const Denial& denial : facts_.denials) check("eval", denial.error);
   }
 
   void check_role() {
@@ -365,6 +364,20 @@ bool is_request_failure(std::string_view error) {
 std::string ServerFacts::error_of(const std::string& command) const {
   const auto failure = failures.find(command);
   return failure == failures.end() ? "" : failure->second;
+}
+
+std::string ServerFacts::error_of(Access access) const {
+  const auto denial = std::ranges::find_if(
+      denials, [access](const Denial& one) { return one.access == access && one.replica.empty(); });
+  return denial == denials.end() ? "" : denial->error;
+}
+
+std::vector<std::string> ServerFacts::key_errors() const {
+  std::vector<std::string> errors;
+  for (const Denial& one : denials) {
+    if (one.replica.empty() && one.access != Access::other_lock) errors.push_back(one.error);
+  }
+  return errors;
 }
 
 std::string command_name(std::string command) {

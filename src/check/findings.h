@@ -19,6 +19,18 @@ namespace redlock::check {
 
 using report::Severity;
 
+/// What a server can deny: the keys of the scratch lock or of --remind, the key of an arbitrary
+/// other lock, or SCAN.
+enum class Access { lock, history, record, pause, archive, remind, other_lock, scan };
+
+struct Denial {
+  Access access;
+  /// The server's error, which need not come from the ACL.
+  std::string error;
+  /// Empty for the master.
+  std::string replica = {};
+};
+
 struct ServerFacts {
   /// The configured URL through which the server was reached.
   redis::Url url;
@@ -34,17 +46,7 @@ struct ServerFacts {
   std::optional<bool> has_other_keys;
   /// The error for each tested command that failed, by its name in an ACL, such as `config|get`.
   std::map<std::string, std::string> failures;
-  /// The server's error for a script with a run's keys, without and with the history key, or "".
-  std::string keys_error;
-  std::string history_error;
-  /// The server's error for a script with the record, pause or archive key; empty if accepted.
-  std::string record_error;
-  std::string pause_error;
-  std::string archive_error;
-  /// The same for the record of --remind, if the ACL has denied it.
-  std::string remind_denial;
-  /// The server's error for a script with the key of an arbitrary other lock, or "".
-  std::string other_lock_error;
+  std::vector<Denial> denials;
   /// Why a listing could not find all keys, even if SCAN works.
   std::optional<redis::Failure> listing_failure;
   /// The replies are not those of a Redis server.
@@ -59,10 +61,6 @@ struct ServerFacts {
   std::vector<std::pair<std::string, redis::Failure>> unusable_replicas;
   /// The replicas that are not known to be unusable, but could not be checked fully, and why.
   std::vector<std::pair<std::string, std::string>> unchecked_replicas;
-  /// The replicas that deny access to the pause key.
-  std::vector<std::string> replicas_without_pause;
-  /// The replicas that deny SCAN, although this server allows it.
-  std::vector<std::string> replicas_without_scan;
   std::vector<Duration> round_trips;
   /// The certificates of the connections to the server and to its replicas.
   redis::Certificates certificates;
@@ -70,10 +68,9 @@ struct ServerFacts {
   bool in_cluster() const { return url.kind == redis::Url::Kind::cluster; }
   /// The server's error for the tested `command`; empty if it has succeeded.
   std::string error_of(const std::string& command) const;
-  /// The errors for the keys of the scratch lock.
-  std::vector<std::string> key_errors() const {
-    return {keys_error, history_error, record_error, pause_error, archive_error, remind_denial};
-  }
+  std::string error_of(Access access) const;
+  /// The server's errors for the keys of the scratch lock and of --remind.
+  std::vector<std::string> key_errors() const;
 };
 
 struct Finding {

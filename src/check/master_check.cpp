@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <iterator>
 #include <utility>
 
 #include "base/printable.h"
@@ -12,7 +13,6 @@
 #include "check/scratch_keys.h"
 #include "job/scan_keys.h"
 #include "os/clock.h"
-#include "os/entropy.h"
 #include "redis/errors.h"
 #include "store/scripts.h"
 
@@ -56,17 +56,17 @@ std::list<MasterCheck> query_masters(const config::Config& config, client::Batch
   }
 }
 
-/// Checks a master of a cluster again, with a key that it owns. The result is empty if there is no
-/// such key, or if the ACL allows only the exact name of the first one.
+/// Checks a master of a cluster again, with a key that it owns. The result is empty if that is
+/// unnecessary, if there is no such key, or if the ACL allows only the exact name of the first one.
 std::list<MasterCheck> query_with_own_key(const config::Config& config, client::BatchClient& client,
                                           const MasterCheck& node) {
   const std::optional<std::int64_t> slot = redis::parse_own_slot(node.hash_slots, node.endpoint);
-  if (!slot) return {};
+  if (node.failure || node.facts.tried || !slot) return {};
 
   auto again = client.query_nodes<MasterCheck>(node.server_index, {node.endpoint}, config,
                                                unique_key_in_slot(node.key, *slot));
   const MasterCheck& result = again.front();
-  if (result.migrating || redis::is_key_denied(result.facts.keys_error)) again.clear();
+  if (result.migrating || redis::is_key_denied(result.facts.error_of(Access::lock))) again.clear();
   return again;
 }
 
@@ -82,20 +82,24 @@ MasterCheck::MasterCheck(const config::Config& config, LockKey scratch_key, std:
   probe_setting("appendfsync", [this](const std::string& value) { facts.fsync = value; });
   probe_commands(/*with_queue=*/true);
 
-  probe_keys(declare_keys(store::HistoryKey::none), facts.keys_error);
-  probe_keys(declare_keys(store::HistoryKey::standard), facts.history_error);
-  probe_keys(declare_keys(store::HistoryKey::tagged), tagged_history_error_);
-  probe_keys(declare_key(key, store::occurrence_key(key)), facts.record_error);
-  probe_keys(declare_key(key, store::pause_key(key)), facts.pause_error);
-  probe_keys(declare_key(key, store::archive_key(key, 0)), facts.archive_error);
+  probe_keys(Access::lock, declare_keys(store::HistoryKey::none));
+  probe_keys(Access::history, declare_keys(store::HistoryKey::standard));
+  send(declare_keys(store::HistoryKey::tagged), [this](const Reply& reply) {
+    // A run falls back to this key, so its result replaces the previous one.
+    if (!redis::is_cross_slot(facts.error_of(Access::history))) return;
+    facts.denials.pop_back();
+    on_keys(Access::history, reply);
+  });
+  probe_keys(Access::record, declare_key(key, store::occurrence_key(key)));
+  probe_keys(Access::pause, declare_key(key, store::pause_key(key)));
+  probe_keys(Access::archive, declare_key(key, store::archive_key(key, 0)));
 
   const LockKey remind(fmt::format("{}{} {:016x}", config.lock.prefix, store::kRemindName, 0));
   send(declare_key(remind, store::occurrence_key(remind)), [this](const Reply& reply) {
-    if (redis::is_key_denied(reply.text)) facts.remind_denial = reply.text;
+    if (redis::is_key_denied(reply.text)) on_keys(Access::remind, reply);
   });
-  const LockKey other(config.lock.prefix + "-" + os::random_id());
-  send(declare_key(other, other.get()),
-       [this](const Reply& reply) { facts.other_lock_error = reply.text; });
+  const LockKey other = other_lock_key(config.lock.prefix);
+  probe_keys(Access::other_lock, declare_key(other, other.get()));
 
   if (facts.in_cluster()) probe_cluster();
   if (config.servers.wait_replicas > 0) probe("wait", {"WAIT", "0", "0"});
@@ -122,12 +126,9 @@ void MasterCheck::probe_setting(const char* name,
   });
 }
 
-/// Sends a script that only declares keys, and stores its error, if any, in the member `error`.
-void MasterCheck::probe_keys(redis::Command script, std::string& error) {
-  send(std::move(script), [this, &error](const Reply& reply) {
-    error = reply.text;
-    migrating = migrating || is_migrating(reply);
-  });
+/// Sends a script that only declares keys.
+void MasterCheck::probe_keys(Access access, redis::Command script) {
+  send(std::move(script), [this, access](const Reply& reply) { on_keys(access, reply); });
 }
 
 /// Tests the commands of the scripts. If the ACL denies a key, that is repeated without the queue.
@@ -165,6 +166,12 @@ redis::Command MasterCheck::declare_keys(store::HistoryKey history) const {
   if (history != store::HistoryKey::none)
     keys.insert(keys.begin() + 1, store::history_key(key, history));
   return redis::eval_command(store::scripts::kCheckKeys, keys);
+}
+
+void MasterCheck::on_keys(Access access, const Reply& reply) {
+  if (!reply.text.empty()) facts.denials.push_back({access, reply.text});
+  // The other lock is in another hash slot.
+  if (access != Access::other_lock && is_migrating(reply)) migrating = true;
 }
 
 void MasterCheck::on_role(const Reply& reply) {
@@ -216,7 +223,6 @@ void MasterCheck::parse_key_sample(const Reply& scan) {
 
 void MasterCheck::on_first_batch_done() {
   if (migrating) facts.failures["eval"] = "the hash slot is being migrated; retry afterwards";
-  if (redis::is_cross_slot(facts.history_error)) facts.history_error = tagged_history_error_;
 
   if (facts.not_redis) return;
   probe("time", {"TIME"}, [this](const Reply& reply) {
@@ -238,18 +244,11 @@ void MasterCheck::measure_round_trip() {
 
 std::list<MasterCheck> check_masters(const config::Config& config, client::BatchClient& client,
                                      Log& log) {
-  std::list<MasterCheck> masters;
-  for (auto first = query_masters(config, client); !first.empty();) {
-    const MasterCheck& node = first.front();
-    std::list<MasterCheck> again;
-    if (!node.failure && !node.facts.tried) again = query_with_own_key(config, client, node);
-
-    if (again.empty()) {
-      masters.splice(masters.end(), first, first.begin());
-    } else {
-      masters.splice(masters.end(), again);
-      first.pop_front();
-    }
+  std::list<MasterCheck> masters = query_masters(config, client);
+  for (auto node = masters.begin(); node != masters.end();) {
+    std::list<MasterCheck> again = query_with_own_key(config, client, *node);
+    node = again.empty() ? std::next(node) : masters.erase(node);
+    masters.splice(node, again);
   }
 
   job::Progress progress(log);

@@ -34,11 +34,12 @@ class MasterCheck : public client::Pipeline {
  private:
   void probe(const char* name, redis::Command command, OnReply on_reply = {});
   void probe_setting(const char* name, const std::function<void(const std::string&)>& on_value);
-  void probe_keys(redis::Command script, std::string& error);
+  void probe_keys(Access access, redis::Command script);
   void probe_commands(bool with_queue);
   void probe_cluster();
   redis::Command declare_keys(store::HistoryKey history) const;
 
+  void on_keys(Access access, const redis::Reply& reply);
   void on_role(const redis::Reply& reply);
   void on_commands(const redis::Reply& reply);
   void parse_key_sample(const redis::Reply& scan);
@@ -46,7 +47,6 @@ class MasterCheck : public client::Pipeline {
   void measure_round_trip();
 
   const config::Config& config_;
-  std::string tagged_history_error_;
   /// The error for a script with the key of the wait queue, if the ACL has denied a key.
   std::string queue_denial_;
 };

@@ -24,6 +24,8 @@ struct OptionalPermission {
   const char* effect;
 };
 constexpr const char* kEffectWithoutScan = "the monitor, other listings and patterns fail";
+constexpr const char* kEffectWithoutPause =
+    "--pause and --resume fail, and runs can start during a pause";
 constexpr OptionalPermission kOptionalPermissions[] = {
     {"scan", kEffectWithoutScan},
     {"zadd zrange zrank zrem publish subscribe unsubscribe",
@@ -83,8 +85,8 @@ class PermissionChecks {
   PermissionChecks(const ServerFacts& facts, const config::Config& config)
       : facts_(facts),
         config_(config),
-        is_restricted_(redis::is_key_denied(facts.other_lock_error) &&
-                       !redis::is_unspecified_denial(facts.other_lock_error)),
+        is_restricted_(redis::is_key_denied(facts.error_of(Access::other_lock)) &&
+                       !redis::is_unspecified_denial(facts.error_of(Access::other_lock))),
         locks_(lock_pattern(config.lock.prefix, is_restricted_ ? kOwnNames : "*")) {}
 
   std::vector<Finding> all() {
@@ -95,7 +97,8 @@ class PermissionChecks {
 
     const bool has_required = facts_.tried && check_required();
     const bool has_optional = check_optional();
-    if (has_required && has_optional) report_sufficient();
+    const bool replicas_have_optional = check_replica_denials();
+    if (has_required && has_optional && replicas_have_optional) report_sufficient();
     if (!facts_.failures.contains("eval")) check_keys();
     return std::move(findings_);
   }
@@ -215,17 +218,29 @@ class PermissionChecks {
       add(Severity::warning, "rights",
           effects + "To grant these permissions, " + acl_remedy(all_missing.substr(1)));
     }
-    for (const std::string& replica : facts_.replicas_without_scan) {
-      add(Severity::warning, "rights",
-          fmt::format("replica {} denies SCAN: after a failover to it, {}; to allow it, {}",
-                      replica, kEffectWithoutScan, acl_remedy("+scan")));
+    return succeeded;
+  }
+
+  /// Warns of the optional permissions that a replica denies. Returns whether there are none.
+  bool check_replica_denials() {
+    const std::size_t before = findings_.size();
+    for (const Denial& denial : facts_.denials) {
+      const bool is_scan = denial.access == Access::scan;
+      if (denial.replica.empty() || (is_scan && facts_.failures.contains("scan"))) continue;
+
+      const std::string rule = is_scan ? "+scan" : "~" + store::pause_key(locks_);
+      add(Severity::warning, is_scan ? "rights" : "pause",
+          fmt::format("replica {} denies {}: after a failover to it, {}; to allow it, {}",
+                      denial.replica, is_scan ? "SCAN" : "access to the pause key",
+                      is_scan ? kEffectWithoutScan : kEffectWithoutPause, acl_remedy(rule)));
     }
-    return succeeded && facts_.replicas_without_scan.empty();
+    return findings_.size() == before;
   }
 
   void report_sufficient() {
     const std::vector<std::string> key_errors = facts_.key_errors();
-    if (redis::is_key_denied(facts_.record_error) || is_request_failure(facts_.other_lock_error) ||
+    if (redis::is_key_denied(facts_.error_of(Access::record)) ||
+        is_request_failure(facts_.error_of(Access::other_lock)) ||
         std::ranges::any_of(key_errors, is_request_failure))
       return;
 
@@ -235,59 +250,47 @@ class PermissionChecks {
                  "listing gets NOPERM");
     }
     const bool complete = facts_.unusable_replicas.empty() && facts_.unchecked_replicas.empty() &&
-                          facts_.replicas_without_pause.empty() &&
                           std::ranges::none_of(key_errors, redis::is_key_denied);
     add(Severity::good, "rights", complete ? "complete" : "sufficient on this node");
   }
 
-  /// The reason for `error` and, if the ACL has caused it, the advice to add `rules`.
-  std::string key_problem(const std::string& error, const std::string& rules) const {
-    std::string text = redis::classify_error(error).reason;
-    if (redis::is_denied_by_acl(error)) text += "; to allow it, " + acl_remedy(rules);
-    return text;
+  /// If the server denies `access`, adds `finding` with the reason and returns true. If the ACL is
+  /// the cause, the finding advises `rules`.
+  bool report_denial(Access access, const std::string& rules, Finding finding) {
+    const std::string error = facts_.error_of(access);
+    if (error.empty()) return false;
+
+    finding.text += (finding.text.empty() ? "" : ": ") + redis::classify_error(error).reason;
+    if (redis::is_denied_by_acl(error)) finding.text += "; to allow it, " + acl_remedy(rules);
+    findings_.push_back(std::move(finding));
+    return true;
   }
 
   void check_keys() {
     if (std::ranges::any_of(facts_.key_errors(), is_request_failure)) return;
-    if (!facts_.keys_error.empty())
-      return add(Severity::bad, "keys", key_problem(facts_.keys_error, key_rules(locks_)));
+    if (report_denial(Access::lock, key_rules(locks_), {Severity::bad, "keys", ""})) return;
 
-    const std::string stem = "~" + auxiliary_stem(locks_);
-    if (!facts_.history_error.empty()) {
-      add(Severity::warning, "history",
-          "runs are not recorded, so they cannot be monitored: " +
-              key_problem(facts_.history_error, stem + ":history*"));
-    }
-
-    if (!facts_.record_error.empty()) {
-      add(config_.lock.occurrence.exists() ? Severity::bad : Severity::warning, "occurrences",
-          "--schedule, --once-for and --remind cannot access their record: " +
-              key_problem(facts_.record_error, "~" + store::occurrence_key(locks_)));
-    } else if (!facts_.remind_denial.empty()) {
-      add(Severity::warning, "occurrences",
-          "--remind cannot store its state: " +
-              key_problem(facts_.remind_denial, key_rules(locks_)));
-    } else if (!facts_.archive_error.empty()) {
-      add(Severity::warning, "occurrences",
-          "only the last 128 IDs of a job stay done, because its archives cannot be used: " +
-              key_problem(facts_.archive_error, stem + ":archive/*"));
-    }
-
-    check_pause_key();
+    report_denial(
+        Access::history, "~" + auxiliary_stem(locks_) + ":history*",
+        {Severity::warning, "history", "runs are not recorded, so they cannot be monitored"});
+    check_occurrence_keys();
+    report_denial(Access::pause, "~" + store::pause_key(locks_),
+                  {Severity::warning, "pause", kEffectWithoutPause});
   }
 
-  void check_pause_key() {
-    const std::string effect = "--pause and --resume fail, and runs can start during a pause";
-    const std::string rule = "~" + store::pause_key(locks_);
+  void check_occurrence_keys() {
+    const Finding record{config_.lock.occurrence.exists() ? Severity::bad : Severity::warning,
+                         "occurrences",
+                         "--schedule, --once-for and --remind cannot access their record"};
+    if (report_denial(Access::record, "~" + store::occurrence_key(locks_), record)) return;
 
-    if (!facts_.pause_error.empty())
-      add(Severity::warning, "pause", effect + ": " + key_problem(facts_.pause_error, rule));
-    for (const std::string& replica : facts_.replicas_without_pause) {
-      add(Severity::warning, "pause",
-          fmt::format("replica {} denies access to the pause key: after a failover to it, {}; to "
-                      "allow it, {}",
-                      replica, effect, acl_remedy(rule)));
-    }
+    const Finding remind{Severity::warning, "occurrences", "--remind cannot store its state"};
+    if (report_denial(Access::remind, key_rules(locks_), remind)) return;
+
+    report_denial(
+        Access::archive, "~" + auxiliary_stem(locks_) + ":archive/*",
+        {Severity::warning, "occurrences",
+         "only the last 128 IDs of a job stay done, because its archives cannot be used"});
   }
 
   static constexpr const char* kSaveAcl =

@@ -1,10 +1,10 @@
 #include "check/replica_check.h"
 
 #include <algorithm>
+#include <iterator>
 #include <string>
 
 #include "check/scratch_keys.h"
-#include "os/entropy.h"
 #include "redis/errors.h"
 
 namespace redlock::check {
@@ -27,8 +27,8 @@ class ReplicaCheck : public client::Pipeline {
                                          {"PTTL", key.get()},
                                          {"PEXPIRE", key.get(), "1"},
                                          {"DEL", key.get()}};
-    if (!redis::is_key_denied(master->facts.other_lock_error))
-      required.push_back({"GET", config.lock.prefix + "-" + os::random_id()});
+    if (!redis::is_key_denied(master->facts.error_of(Access::other_lock)))
+      required.push_back({"GET", other_lock_key(config.lock.prefix).get()});
     for (const redis::Command& command : required) {
       send(command, [this](const Reply& reply) {
         note_request_error(reply);
@@ -42,7 +42,8 @@ class ReplicaCheck : public client::Pipeline {
 
     send(declare_key(key, store::pause_key(key)), [this](const Reply& reply) {
       note_request_error(reply);
-      denies_pause = redis::is_key_denied(reply.text);
+      if (redis::is_key_denied(reply.text))
+        optional_denials.push_back({Access::pause, reply.text, endpoint.display()});
     });
 
     send(declare_key(key, store::occurrence_key(key)), [this, needs_record](const Reply& reply) {
@@ -51,15 +52,15 @@ class ReplicaCheck : public client::Pipeline {
       send({"TIME"}, [this](const Reply& time) { on_time(time); });
       send({"SCAN", "0", "COUNT", "1"}, [this](const Reply& scan) {
         note_request_error(scan);
-        denies_scan = redis::is_denied_by_acl(scan.text);
+        if (redis::is_denied_by_acl(scan.text))
+          optional_denials.push_back({Access::scan, scan.text, endpoint.display()});
       });
     });
   }
 
   std::optional<Duration> ahead;
   std::optional<redis::Failure> denial;
-  bool denies_pause = false;
-  bool denies_scan = false;
+  std::vector<Denial> optional_denials;
   std::string request_error;
   std::string clock_error;
 
@@ -128,10 +129,8 @@ void check_replicas(const config::Config& config, client::BatchClient& client, M
       facts.unchecked_replicas.emplace_back(replica.server, replica.clock_error);
     }
 
-    if (replica.denies_pause && !replica.denial)
-      facts.replicas_without_pause.push_back(replica.server);
-    if (replica.denies_scan && !replica.denial && !facts.failures.contains("scan"))
-      facts.replicas_without_scan.push_back(replica.server);
+    if (!replica.denial)
+      std::ranges::copy(replica.optional_denials, std::back_inserter(facts.denials));
     if (replica.ahead && facts.ahead)
       facts.replica_offsets.emplace_back(replica.server, *replica.ahead - *facts.ahead);
     add_certificates(facts.certificates, replica);

@@ -41,6 +41,10 @@ LockKey unique_key_beside(const LockKey& key) {
   return unique_key_in_slot(key, crc16(key.get()));
 }
 
+LockKey other_lock_key(const std::string& prefix) {
+  return LockKey(prefix + "-" + os::random_id());
+}
+
 redis::Command declare_key(const LockKey& key, const std::string& auxiliary_key) {
   return redis::eval_command(store::scripts::kCheckKeys, {key.get(), auxiliary_key});
 }

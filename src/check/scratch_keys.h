@@ -16,6 +16,9 @@ LockKey unique_key_in_slot(const LockKey& key, std::int64_t slot);
 /// The same for the hash slot of `key`.
 LockKey unique_key_beside(const LockKey& key);
 
+/// The key of an arbitrary lock, which an ACL that lists certain locks does not allow.
+LockKey other_lock_key(const std::string& prefix);
+
 /// Returns a no-op script call that tests whether the server accepts both keys together.
 redis::Command declare_key(const LockKey& key, const std::string& auxiliary_key);
 

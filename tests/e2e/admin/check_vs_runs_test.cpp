@@ -335,6 +335,13 @@ std::function<void(Site&)> with_replica_acl(const Args& rules) {
   };
 }
 
+void add_sentinel_minority(Site& site) {
+  SentinelGroup& group = site.add_sentinels(0);
+  group.sentinel(0).kill9();
+  group.sentinel(1).kill9();
+  site.fail_over = {};
+}
+
 TEST_CASE("--check agrees with runs: Sentinel and replicas") {
   const std::vector<SetUp> set_ups{
       {"a failover that outlasts the lease", [](Site& site) { site.add_sentinels(1); }, 0, "",
@@ -348,21 +355,16 @@ TEST_CASE("--check agrees with runs: Sentinel and replicas") {
        0, "WRONGPASS"},
       {"a minority of the Sentinels",
        [](Site& site) {
-         SentinelGroup& group = site.add_sentinels(0);
-         group.sentinel(0).kill9();
-         group.sentinel(1).kill9();
+         add_sentinel_minority(site);
          site.jobs.resize(1);
        },
        78, "requires a majority of the Sentinels"},
       {"a minority of the Sentinels, for one of three servers",
        [](Site& site) {
-         SentinelGroup& group = site.add_sentinels(0);
-         group.sentinel(0).kill9();
-         group.sentinel(1).kill9();
+         add_sentinel_minority(site);
          site.add_server();
          site.add_server();
          site.configure("min-uptime = 0");
-         site.fail_over = {};
        },
        0, "", "WARN servers"},
       {"a replica that does not acknowledge",
