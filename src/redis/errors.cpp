@@ -58,6 +58,9 @@ constexpr std::string_view kNestedPasswordRemedy =
 constexpr std::string_view kProtectedRemedy =
     "set requirepass on the server; all of its clients will then need the password";
 
+/// Ends the reason for an error of WAIT, which follows a write.
+constexpr const char* kWaitSuffix = " (for WAIT)";
+
 /// Classifies error replies by the first matching row. Any other is `failed`, and safe to retry.
 constexpr std::array kErrors = {
     transient_row("LOADING"),
@@ -225,7 +228,8 @@ std::string server_error_text(std::string_view error) {
   const std::size_t acl = error.find(kAclFailure);
   if (acl != std::string_view::npos) error.remove_prefix(acl + kAclFailure.size());
 
-  for (const std::string_view tail : {", with args", " script: "}) {
+  // The explanation of protected mode has about 1,000 characters, so it would be cut off.
+  for (const std::string_view tail : {", with args", " script: ", " because protected mode"}) {
     error = error.substr(0, error.find(tail));
   }
   return printable(without_dash(error));
@@ -283,6 +287,16 @@ bool rejects_connection(std::string_view error) {
   return requires_authentication(error) || cause_of(error) == Cause::closing;
 }
 
+bool precedes_writes(std::string_view reason) {
+  if (reason.ends_with(kWaitSuffix)) return false;
+
+  // Redis raises these before a script starts, or at its first write.
+  constexpr std::string_view kCodes =
+      "LOADING,BUSY,MASTERDOWN,CLUSTERDOWN,TRYAGAIN,NOREPLICAS,MISCONF,OOM,READONLY,REDIRECT";
+  const ErrorRow* const row = find_row(reason);
+  return rejects_connection(reason) || (row != nullptr && in_comma_list(row->text, kCodes));
+}
+
 bool is_cross_slot(std::string_view error) {
   return cause_of(error) == Cause::cross_slot;
 }
@@ -321,6 +335,8 @@ std::optional<Failure> check_auth_reply(const Reply& reply) {
   Failure failure = classify_unexpected(reply);
   const bool has_code = !reply.text.starts_with("ERR ");
   if (failure.kind == Kind::failed && (has_code || is_server_state(reply.text))) return failure;
+  // Protected mode rejects the connection, whatever the credentials are.
+  if (has_code && failure.cause == Cause::closing) return failure;
 
   failure = {
       .kind = Kind::refused, .reason = server_error_text(reply.text), .cause = failure.cause};
@@ -360,7 +376,8 @@ std::optional<Failure> check_wait_permission(const Reply& reply) {
   if (reply.kind != Reply::Kind::error) return std::nullopt;
   // Ignore a replica's rejection of WAIT: its reply to the script will redirect to the master.
   if (reply.text.starts_with("ERR WAIT cannot be used with")) return std::nullopt;
-  if (is_server_state(reply.text)) return classify_unexpected(reply);
+  if (is_server_state(reply.text) || rejects_connection(reply.text))
+    return classify_unexpected(reply);
 
   const Failure failure{Kind::refused,
                         server_error_text(reply.text) + " (--wait-replicas needs WAIT)"};
@@ -370,7 +387,7 @@ std::optional<Failure> check_wait_permission(const Reply& reply) {
 std::optional<Failure> check_wait_reply(const Reply& reply, std::int64_t required) {
   // An error is `failed` and never `refused`, because the write has been executed.
   if (reply.kind != Reply::Kind::integer)
-    return failed(server_error_text(reply.text) + " (for WAIT)");
+    return failed(server_error_text(reply.text) + kWaitSuffix);
   if (reply.integer >= required) return std::nullopt;
   return failed(fmt::format("only {} of {} replicas acknowledged the write (--wait-replicas)",
                             reply.integer, required));

@@ -129,6 +129,8 @@ bool denies_access_to(std::string_view error, std::string_view noun);
 bool requires_authentication(std::string_view error);
 /// Whether `error` says that the server accepts no command on this connection.
 bool rejects_connection(std::string_view error);
+/// Whether `reason`, from the Failure of a script, shows that the script has written nothing.
+bool precedes_writes(std::string_view reason);
 /// Whether `error` says that the request's keys are in different hash slots, so nothing has run.
 bool is_cross_slot(std::string_view error);
 /// Whether `error` is WRONGTYPE: a key has a type that the command does not accept.

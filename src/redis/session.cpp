@@ -203,7 +203,8 @@ std::optional<Failure> Session::check_setup_reply(SetupStep setup, const Reply& 
   switch (setup) {
     case SetupStep::auth: {
       std::optional<Failure> failure = check_auth_reply(reply);
-      if (failure && failure->kind == Failure::Kind::refused) {
+      if (failure && failure->kind == Failure::Kind::refused &&
+          failure->cause != Failure::Cause::closing) {
         const std::string_view hint =
             rejected_password_hint(options_.password.value_or(""), options_.password_withheld);
         if (!hint.empty()) failure->reason.append(" (").append(hint).append(")");

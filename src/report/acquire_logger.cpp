@@ -9,6 +9,7 @@
 #include "base/duration.h"
 #include "base/printable.h"
 #include "core/incident.h"
+#include "redis/errors.h"
 #include "report/command_text.h"
 #include "report/format.h"
 #include "report/holder_text.h"
@@ -46,6 +47,13 @@ std::string runs_ahead_text(const core::Lease& lease) {
   return fmt::format(" (at most {} run{} ahead)", ahead, ahead == 1 ? "" : "s");
 }
 
+/// Whether an acquire that has reached the server may have set the key.
+bool may_follow_write(const core::Outcome& outcome) {
+  const core::ReplyCode code = outcome.reply_code;
+  if (code == core::ReplyCode::failed) return !redis::precedes_writes(outcome.reason);
+  return code == core::ReplyCode::granted || code == core::ReplyCode::unknown;
+}
+
 }  // namespace
 
 AcquireLogger::AcquireLogger(const config::Config& config, const core::Run& run,
@@ -69,9 +77,17 @@ void AcquireLogger::on(const core::Begin&, TimePoint now) {
   progress_.start(now);
 }
 
+void AcquireLogger::on(const core::Send& send, TimePoint) {
+  if (send.request.kind == core::RequestKind::acquire) pending_acquire_ = send.request.id;
+}
+
 void AcquireLogger::on(const core::ServerReply& reply, TimePoint) {
   if (waiting()) log_polling_fallback(reply);
   log_hidden_pause(reply);
+
+  if (pending_acquire_ != reply.request) return;
+  pending_acquire_.reset();
+  if (is_connected_ && may_follow_write(reply.outcome)) may_have_set_key_ = true;
 }
 
 void AcquireLogger::on(const core::Granted& granted, TimePoint now) {
@@ -303,6 +319,15 @@ void AcquireLogger::log_unfinished_run() {
     log_.error(unfinished_text(run->origin));
 }
 
+/// The lease assumes a key after every retryable error, because an unnecessary release is harmless.
+/// The message must not, if the server has rejected each request.
+bool AcquireLogger::may_have_left_lock() const {
+  if (servers_.size() != 1 || config_.lock.outer_lease) return false;
+
+  const bool awaits_reply = pending_acquire_ && is_connected_;
+  return run_.lease().may_have_key(ServerIndex(0)) && (may_have_set_key_ || awaits_reply);
+}
+
 void AcquireLogger::log_unavailable(TimePoint now) {
   const bool host_is_late =
       stall_.has_just_stalled(now) || (start_declined_ && reasons_.of_servers(true, now).empty());
@@ -324,8 +349,7 @@ void AcquireLogger::log_unavailable(TimePoint now) {
   }
 
   if (is_below_min_uptime() && config_.lock.wait == Duration()) text += "; use -w to wait";
-  if (servers_.size() == 1 && run_.lease().may_have_key(ServerIndex(0)) &&
-      !config_.lock.outer_lease) {
+  if (may_have_left_lock()) {
     text +=
         fmt::format("; the request may have left a lock for up to {} (see --status and --break)",
                     format_duration(expires_within(config_.lock, granted_at_, now)));

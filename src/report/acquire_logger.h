@@ -24,6 +24,8 @@ class AcquireLogger {
 
   void on(const core::Begin&, TimePoint now);
   void on(const core::Tick&, TimePoint now) { stall_.on_timer(now); }
+  void on(const core::Send& send, TimePoint);
+  void on(const core::ServerLink& link, TimePoint) { is_connected_ = link.up; }
   void on(const core::ServerReply& reply, TimePoint);
   void on(const core::Granted& granted, TimePoint now);
   void on(const core::StartDeclined&, TimePoint);
@@ -45,6 +47,7 @@ class AcquireLogger {
   std::string retry_prefix(TimePoint now) const;
   std::string progress_text(TimePoint now) const;
   bool is_below_min_uptime() const;
+  bool may_have_left_lock() const;
 
   void log_outage(TimePoint now);
   void warn_about_long_wait();
@@ -69,6 +72,11 @@ class AcquireLogger {
   bool start_declined_ = false;
   bool outage_logged_ = false;
   bool polling_logged_ = false;
+
+  // For may_have_left_lock(), and meaningful only with one server.
+  bool is_connected_ = false;
+  std::optional<core::RequestId> pending_acquire_;
+  bool may_have_set_key_ = false;
 };
 
 }  // namespace redlock::report

@@ -66,6 +66,34 @@ TEST_CASE("each explicit timeout ends the wait for a stalled server, which is na
   CHECK_EXIT(redlock(server, {"--connect-timeout", "0", "job", "true"}).run(), exit_with(64));
 }
 
+TEST_CASE("a request that the server has rejected is not said to have left a lock") {
+  for (const std::string setting : {"maxclients", "maxmemory", "min-replicas-to-write"}) {
+    RedisServer server;
+    server.command({"CONFIG", "SET", setting, "1"});
+    const ProcessResult result =
+        redlock(server, {"-q", "--connect-timeout", "500ms", "job", "true"}).run();
+    CHECK_EXIT(result, exit_with(69));
+    CHECK_MESSAGE(!contains(result.err, "may have left a lock"), result.err);
+  }
+}
+
+TEST_CASE("a request may have left a lock although the server rejects all later ones") {
+  RedisServer server;
+  std::atomic<bool> has_written = false;
+  const Gateway gateway(server.port(), [&has_written](const Gateway::Command& command, bool) {
+    if (has_written) return Gateway::failing_command("LOADING Redis is loading the dataset");
+    has_written = command[0] == "EVAL";
+    return command;
+  });
+
+  const ProcessResult result = redlock({"-r", gateway.url(), "--wait-replicas", "1",
+                                        "--connect-timeout", "500ms", "job", "true"})
+                                   .run();
+  CHECK_EXIT(result, exit_with(69));
+  CHECK(server.exists(kJobKey));
+  CHECK_MESSAGE(contains(result.err, "may have left a lock"), result.err);
+}
+
 TEST_CASE("--status does not wait the full connect timeout for an unresponsive minority") {
   Quorum quorum(3);
   quorum[0].pause();
