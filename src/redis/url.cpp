@@ -342,6 +342,37 @@ ParseError parse_unix(std::string_view rest, Url& url) {
   return std::nullopt;
 }
 
+/// Explains an invalid URL by its white space, which the user may not see; nullopt if it has none.
+ParseError white_space_error(std::string_view text) {
+  constexpr std::pair<std::string_view, std::string_view> kNames[] = {
+      {" ", "a space"},
+      {"\t", "a tab"},
+      {"\n", "a line break"},
+      {"\r", "a carriage return"},
+      {"\u00A0", "a no-break space"},
+      {"\uFEFF", "a byte order mark"}};
+
+  for (const auto& [blank, name] : kNames) {
+    if (text.starts_with(blank))
+      return fmt::format("it begins with {}, which must be removed", name);
+    if (text.ends_with(blank)) return fmt::format("it ends with {}, which must be removed", name);
+  }
+
+  for (const auto& [blank, name] : kNames) {
+    const std::size_t position = text.find(blank);
+    if (position == std::string_view::npos) continue;
+
+    const bool follows_scheme = text.find("://") < position;
+    if (follows_scheme && text.find("://", position) != std::string_view::npos)
+      return "more than one URL; repeat -r for each server";
+    if (follows_scheme && blank == " ") return "a space must be encoded as %20";
+    // The others are valid in a password.
+    if (!follows_scheme || text.find('@', position) == std::string_view::npos)
+      return fmt::format("it contains {}", name);
+  }
+  return std::nullopt;
+}
+
 /// The password if `text`, which is not empty, starts with "://USER:PASSWORD@" or "[?&,]password=".
 std::optional<std::string_view> password_after_delimiter(std::string_view text) {
   if (text.starts_with("://")) {
@@ -412,19 +443,16 @@ bool is_url(std::string_view text) {
 
 Result<Url> parse_url(std::string_view text) {
   // Reject spaces, because they separate the URLs in a list, and password redaction relies on that.
-  const std::size_t space = text.find(' ');
-  if (space != std::string_view::npos) {
-    const bool several = text.find("://", space) != std::string_view::npos;
-    const char* const problem =
-        several ? "more than one URL; repeat -r for each server" : "a space must be encoded as %20";
-    return bad_url(problem, kSchemes.front().example);
-  }
+  const Scheme* const scheme = find_scheme(text);
+  const ParseError white_space = white_space_error(text);
+  if (white_space && (scheme == nullptr || text.find(' ') != std::string_view::npos))
+    return bad_url(*white_space, kSchemes.front().example);
 
-  if (const Scheme* const scheme = find_scheme(text)) {
+  if (scheme != nullptr) {
     Url url{.kind = scheme->kind, .tls = scheme->tls};
     const std::string_view rest = text.substr(text.find("://") + 3);
     const ParseError error = scheme->socket ? parse_unix(rest, url) : parse_tcp(rest, url);
-    if (error) return bad_url(*error, scheme->example);
+    if (error) return bad_url(white_space.value_or(*error), scheme->example);
     return url;
   }
 

@@ -55,6 +55,7 @@ TEST_CASE("credentials with and without a user or password") {
   CHECK(!good("redis://ann:@h").password);
   CHECK(good("redis://:a:b@h").password == "a:b");
   CHECK(good("redis://:a@b@h").password == "a@b");
+  CHECK(good("redis://:a\tb@h").password == "a\tb");
   CHECK(good("redis://@h").endpoints[0].host == "h");
 }
 
@@ -123,7 +124,20 @@ TEST_CASE("a malformed URL is rejected with the cause and a valid example") {
       {"redis://h?password=a&sesame=b", "parameter 2 of the query"},
       {"redis://h?password:sesame==", "parameter 1 of the query"},
       {"redis://h?password=a&sesame", "NAME=VALUE"},
-      {"redis://h?password=a\tsesame", "control character"},
+      {"redis://h?password=a\tsesame", "it contains a tab"},
+      {"redis://h?password=a\bsesame", "control character"},
+      {" redis://:sesame@h", "it begins with a space"},
+      {"\tredis://h", "it begins with a tab"},
+      {"\uFEFFredis://h", "it begins with a byte order mark"},
+      {"redis://h ", "it ends with a space"},
+      {"redis://:sesame@h:1\n", "it ends with a line break"},
+      {"redis://h/0\r", "it ends with a carriage return"},
+      {"redis://h:1\u00A0", "it ends with a no-break space"},
+      {"redis ://h", "it contains a space"},
+      {"redis://h:1\n/0", "it contains a line break"},
+      {"redis://a redis://b", "more than one URL"},
+      {"redis://a\nredis://:sesame@b", "more than one URL"},
+      {"redis://:sesame\t@h:x", "the port must be"},
       {"redis://h?password=a@sesame", "%40"},
       {"redis://:a@h?password=sesame", "contradicts"},
       {"redis://h?ssl=true&tls=false", "contradicts"},
