@@ -47,6 +47,18 @@ std::string absolute_path(const std::string& path) {
   return cwd.empty() ? path : cwd + "/" + path;
 }
 
+const char* expansion_hint(const std::string& path) {
+  for (std::string_view rest = path; rest.find('/') != std::string_view::npos || rest == "~";) {
+    const std::string_view name = take_field(rest, "/");
+    if (!name.starts_with('~') && !name.starts_with('$')) continue;
+    if (::access(path.substr(0, path.size() - rest.size()).c_str(), F_OK) == 0) continue;
+
+    return name.starts_with('~') ? "; '~' is not expanded, so use an absolute path"
+                                 : "; variables are not expanded, so use an absolute path";
+  }
+  return "";
+}
+
 std::string read_symlink(const std::string& path) {
   std::array<char, PATH_MAX> target{};
   const ssize_t length = ::readlink(path.c_str(), target.data(), target.size());
@@ -84,7 +96,10 @@ bool wait_readable(int fd, Duration timeout) {
 Result<std::string> read_small_file(const std::string& path, std::size_t max_bytes) {
   // Use O_NONBLOCK, because opening a pipe without a writer would block.
   const UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY));
-  if (!file) return Error{std::strerror(errno)};
+  if (!file) {
+    const std::string reason = std::strerror(errno);
+    return Error{reason + expansion_hint(path)};
+  }
 
   std::string text;
   std::array<char, 4096> buffer{};
@@ -124,6 +139,12 @@ Result<LibraryFile> prepare_library_file(const std::string& path) {
 
   std::string name = "/proc/self/fd/" + std::to_string(copy.get());
   return LibraryFile{std::move(name), std::move(copy)};
+}
+
+std::string read_error(const std::string& path) {
+  if (!is_regular_file(path)) return "";
+  const Result<std::string> content = read_small_file(path, kMaxLibraryFileBytes);
+  return content.ok() ? "" : content.error().message;
 }
 
 bool is_pipe(const std::string& path) {

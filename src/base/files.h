@@ -26,6 +26,10 @@ std::string current_directory();
 /// Resolves `path` against the working directory; returns it unchanged if that is unknown.
 std::string absolute_path(const std::string& path);
 
+/// The end of an error message about `path`, if it has a missing directory that a shell would have
+/// expanded, such as `~` or `$HOME`; otherwise "". `path` may be a result of absolute_path().
+const char* expansion_hint(const std::string& path);
+
 /// The target of the symbolic link `path`; empty on failure.
 std::string read_symlink(const std::string& path);
 
@@ -52,6 +56,9 @@ struct LibraryFile {
 /// Fails if `path` is too large or is neither a regular file nor a pipe. A missing file is left for
 /// the library to report.
 Result<LibraryFile> prepare_library_file(const std::string& path);
+
+/// Why the regular file `path` cannot be read; empty if it can, or if it is no regular file.
+std::string read_error(const std::string& path);
 
 bool is_pipe(const std::string& path);
 

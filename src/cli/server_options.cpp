@@ -107,7 +107,9 @@ std::optional<std::string> password_from_variable(const char* value) {
 std::string password_from_file(const OptionValue& path) {
   // Report a missing file without its name, because the value may be the password itself.
   if (path.is_preset() && ::access(path.text.c_str(), F_OK) != 0) {
-    fail(fmt::format("{}: cannot read the file: {}", path.source, std::strerror(errno)),
+    const std::string reason = std::strerror(errno);
+    fail(fmt::format("{}: cannot read the file: {}{}", path.source, reason,
+                     expansion_hint(path.text)),
          config::kExitConfig);
   }
 

@@ -58,9 +58,14 @@ std::optional<Error> load_pem(std::string_view what, const std::string& path,
   if (file.ok() && load(file.value().name.c_str()) == 1) return std::nullopt;
 
   const unsigned long error = ::ERR_peek_error();
-  std::string reason = file.ok() ? openssl_error_text(error) : file.error().message;
-  if (file.ok() && !ERR_SYSTEM_ERROR(error)) reason.append("; ").append(remedy);
-  return Error{fmt::format("{} {} cannot be used: {}", what, printable(path), reason)};
+  // Read the file again, because OpenSSL takes a read error for the end of the file.
+  std::string reason = file.ok() ? read_error(path) : file.error().message;
+  if (reason.empty()) {
+    reason = openssl_error_text(error);
+    if (!ERR_SYSTEM_ERROR(error)) reason.append("; ").append(remedy);
+  }
+  return Error{fmt::format("{} {} cannot be used: {}{}", what, printable(path), reason,
+                           expansion_hint(path))};
 }
 
 constexpr std::string_view kCertificateRemedy =
@@ -182,8 +187,10 @@ Result<TrustStore> TrustStore::open(const TlsOptions& options) {
   if (!options.ca_directory.empty()) {
     if (hash_links({options.ca_directory}).empty()) {
       std::string problem = "contains no certificate hash links; run: openssl rehash DIR";
-      if (::access(options.ca_directory.c_str(), R_OK) != 0)
-        problem = fmt::format("cannot be used: {}", std::strerror(errno));
+      std::error_code error;
+      const std::filesystem::directory_iterator entries(options.ca_directory, error);
+      if (error)
+        problem = "cannot be used: " + error.message() + expansion_hint(options.ca_directory);
       return Error{fmt::format("--cacertdir: {} {}", printable(options.ca_directory), problem)};
     }
     trust.directories_ = {absolute_path(options.ca_directory)};

@@ -31,13 +31,12 @@ constexpr Duration kWriteTimeout = Duration::seconds(2);
 constexpr Duration kFileLockTimeout = Duration::seconds(20);
 constexpr std::size_t kMaxSharedFileSize = 16'000'000;
 
-/// The child sends its result, 0 or an errno, as one byte. This byte precedes the result if the
-/// child has to wait for other writers.
-constexpr int kWaitingForLock = 255;
+/// The child sends its result as one line, which is empty on success. This byte precedes the result
+/// if the child has to wait for other writers.
+constexpr std::string_view kWaitingForLock = "\x01";
 
-void send_status(int out, int status) {
-  const auto byte = static_cast<unsigned char>(status);
-  static_cast<void>(::write(out, &byte, 1) == 1);
+std::string errno_text(int error) {
+  return error == 0 ? "" : std::strerror(error);
 }
 
 bool write_all(int fd, std::string_view text) {
@@ -77,7 +76,7 @@ Target open_target(const std::string& path, WriteMode mode, int parent) {
     if (!file) return {};
 
     if (mode == WriteMode::shared && ::flock(file.get(), LOCK_EX | LOCK_NB) != 0) {
-      if (!has_waited) send_status(parent, kWaitingForLock);
+      if (!has_waited) write_all(parent, kWaitingForLock);
       has_waited = true;
       static_cast<void>(::flock(file.get(), LOCK_EX));
     }
@@ -129,33 +128,34 @@ int write_and_rename(const std::string& path, std::string_view text) {
   return error;
 }
 
-/// Does the work of replace_file() in the child process. Returns 0 or an errno.
-int update(const std::string& path, WriteMode mode, const ContentBuilder& build_content,
-           int parent) {
+/// Does the work of replace_file() in the child process. Returns the error, or "".
+std::string update(const std::string& path, WriteMode mode, const ContentBuilder& build_content,
+                   int parent) {
   struct stat file{};
   if (::stat(path.c_str(), &file) == 0 && !S_ISREG(file.st_mode))
-    return write_in_place(path, O_APPEND, build_content(""));
+    return errno_text(write_in_place(path, O_APPEND, build_content("")));
 
   // Skips open_target(), which creates an empty file, if there is nothing to lock or to follow.
   if (mode == WriteMode::exclusive && read_symlink(path).empty())
-    return write_and_rename(path, build_content(""));
+    return errno_text(write_and_rename(path, build_content("")));
 
   // Create a shared file world-readable, for metrics collectors that run as other users.
   if (mode == WriteMode::shared) ::umask(022);
   const Target target = open_target(path, mode, parent);
-  if (!target.file) return errno;
+  if (!target.file) return errno_text(errno);
 
-  if (mode == WriteMode::exclusive) return write_and_rename(target.path, build_content(""));
+  if (mode == WriteMode::exclusive)
+    return errno_text(write_and_rename(target.path, build_content("")));
   const Result<std::string> before = read_small_file(target.path, kMaxSharedFileSize);
-  if (!before.ok()) return EFBIG;
-  return write_and_rename(target.path, build_content(before.value()));
+  if (!before.ok()) return "cannot read its current content: " + before.error().message;
+  return errno_text(write_and_rename(target.path, build_content(before.value())));
 }
 
 }  // namespace
 
 std::optional<Error> replace_file(const std::string& path, WriteMode mode,
                                   const ContentBuilder& build_content) {
-  const auto failure = [&path](const char* why) {
+  const auto failure = [&path](std::string_view why) {
     return Error{fmt::format("cannot write {}: {}", printable(path), why)};
   };
 
@@ -164,17 +164,16 @@ std::optional<Error> replace_file(const std::string& path, WriteMode mode,
     return failure("the working directory has been deleted; use an absolute path");
 
   const std::optional<os::PipedChild> child = os::PipedChild::start(
-      [&](int out) { send_status(out, update(path, mode, build_content, out)); });
+      [&](int out) { write_all(out, update(path, mode, build_content, out) + '\n'); });
   if (!child) return failure(std::strerror(errno));
 
-  std::string statuses;
-  const auto last_status = [&statuses] { return static_cast<unsigned char>(statuses.back()); };
+  std::string reply;
   bool readable = wait_readable(child->pipe.get(), kWriteTimeout);
-  bool received = readable && child->read(statuses);
-  const bool waits = received && last_status() == kWaitingForLock;
+  bool received = readable && child->read(reply);
+  const bool waits = received && reply == kWaitingForLock;
   if (waits) {
     readable = wait_readable(child->pipe.get(), kFileLockTimeout);
-    received = readable && child->read(statuses);
+    received = readable && child->read(reply);
   }
 
   if (!readable) {
@@ -185,8 +184,11 @@ std::optional<Error> replace_file(const std::string& path, WriteMode mode,
 
   child->wait();
   if (!received) return failure("the writer process was killed");
-  if (last_status() != 0) return failure(std::strerror(last_status()));
-  return std::nullopt;
+
+  if (reply.starts_with(kWaitingForLock)) reply.erase(0, kWaitingForLock.size());
+  reply.pop_back();
+  if (reply.empty()) return std::nullopt;
+  return failure(reply + expansion_hint(path));
 }
 
 }  // namespace redlock::report

@@ -8,6 +8,7 @@
 #include <string>
 #include <utility>
 
+#include "base/files.h"
 #include "guard/nesting.h"
 #include "os/cgroup.h"
 #include "os/own_cgroup.h"
@@ -49,7 +50,7 @@ StepResult create_cgroup(const config::Config& config, ProcessContext& context, 
   } else if (parent == "auto") {
     log.info("running COMMAND without a separate cgroup: " + cgroup.error().message);
   } else {
-    return configuration_error("--cgroup: " + cgroup.error().message, log);
+    return configuration_error("--cgroup: " + cgroup.error().message + expansion_hint(parent), log);
   }
   return std::nullopt;
 }

@@ -1,4 +1,4 @@
-// Common mistakes in operands and passwords.
+// Common mistakes in operands, paths and passwords.
 #include <doctest/doctest.h>
 
 #include <filesystem>
@@ -7,6 +7,7 @@
 
 #include "support/lock_run.h"
 #include "support/phrases.h"
+#include "support/strace.h"
 #include "support/temp_dir.h"
 
 namespace redlock::test {
@@ -123,6 +124,49 @@ TEST_CASE("a nested run explains that the outer run removed the password, and th
         Launch(nested).env("REDLOCK_RUN_PASSWORD_FILE", dir.write("password", "sesame")).run(),
         exit_with(0));
   }
+}
+
+TEST_CASE("an error about a path says that '~' and variables are not expanded") {
+  RedisServer server;
+  const TempDir dir;
+  const auto errors = [&](const std::string& url, const std::string& lines) {
+    return redlock({"-q", "-r", url, "--config", dir.write("conf", lines), "job", "true"})
+        .cwd(dir.path())
+        .run()
+        .err;
+  };
+  const std::string hint = "'~' is not expanded";
+
+  for (const std::string key :
+       {"password-file", "sentinel-password-file", "result-file", "metrics-file", "cgroup"})
+    CHECK_MESSAGE(contains(errors(server.url(), key + " = ~/file"), hint), key);
+  for (const std::string key : {"cacert", "cacertdir", "key = ~/key\ncert"})
+    CHECK_MESSAGE(contains(errors("rediss://" + server.name(), key + " = ~/file"), hint), key);
+  for (const char* option : {"--config=~/file", "--password-file=~ann/file"})
+    CHECK(contains(redlock(server, {option, "job", "true"}).cwd(dir.path()).run().err, hint));
+  CHECK(contains(errors(server.url(), "password-file = $HOME/file"), "variables are not expanded"));
+
+  std::filesystem::create_directory(dir.file("~"));
+  CHECK(!contains(errors(server.url(), "password-file = ~/file"), hint));
+  CHECK(errors(server.url(), "result-file = ~/file") == "");
+}
+
+TEST_CASE("a file that cannot be read is reported with the system's error") {
+  RedisServer server;
+  const TempDir dir;
+  const std::string path = dir.write("file", "# text\n");
+  const std::string tls_url = "rediss://" + server.name();
+
+  for (const std::string option : {"--metrics-file", "--password-file", "--config", "--cacert"}) {
+    const Launch job =
+        redlock({"-r", option == "--cacert" ? tls_url : server.url(), option, path, "job", "true"});
+    const std::string err =
+        under_strace(job, dir.file("trace"), {"-P", path, "--inject=read:error=EIO"}).run().err;
+    CHECK_MESSAGE(contains(err, "Input/output error"), option, ": ", err);
+  }
+  CHECK(read_file(path) == "# text\n");
+  CHECK(contains(redlock({"-r", tls_url, "--cacertdir", path, "job", "true"}).run().err,
+                 "Not a directory"));
 }
 
 }  // namespace
