@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "base/printable.h"
+#include "base/text.h"
 #include "check/findings.h"
 #include "check/master_check.h"
 #include "check/outage_tolerance.h"
@@ -65,6 +66,27 @@ std::optional<std::vector<redis::Endpoint>> successors_of(
   return std::nullopt;
 }
 
+/// How many replicas are connected to `master`; nullopt if it does not say.
+std::optional<std::size_t> replica_count(const MasterCheck& master) {
+  if (master.facts.role == "master") return master.replicas.size();
+  return parse_integer<std::size_t>(master.facts.info.field("connected_slaves"));
+}
+
+/// The same for the master of `sentinel`, but 0 if that Sentinel would promote none of them.
+std::optional<std::size_t> replica_count(const SentinelCheck& sentinel,
+                                         const std::list<MasterCheck>& masters) {
+  const auto master = std::ranges::find(masters, sentinel.server_index, &MasterCheck::server_index);
+  const auto connected = master == masters.end() ? std::nullopt : replica_count(*master);
+
+  const Reply& listed = sentinel.replicas;
+  const bool lists_all =
+      listed.kind == Reply::Kind::array && listed.elements.size() >= connected.value_or(0);
+  if (!lists_all) return connected;
+
+  const std::size_t promotable = redis::promotable_replicas(listed).size();
+  return promotable == 0 ? 0 : connected.value_or(promotable);
+}
+
 /// The failures of `masters`. A cluster counts as usable if any has replied.
 job::Problems unusable_servers(const std::list<MasterCheck>& masters) {
   job::Problems problems = job::problems_of(masters);
@@ -92,8 +114,9 @@ ServerFindings evaluate_master(const config::Config& config, const MasterCheck& 
   const ServerFacts& facts = node.facts;
   entry.summary = summary_of(facts);
   entry.findings = findings_of(facts, config, os::wall_now());
-  if (facts.in_cluster() && (!node.replicas.empty() || facts.role.empty())) {
-    entry.findings.push_back(check_cluster_failover(node.cluster_node_timeout, config.lock));
+  if (facts.in_cluster() && replica_count(node) != 0U) {
+    entry.findings.push_back(
+        check_cluster_failover(node.cluster_node_timeout, replica_count(node), config));
   }
   return entry;
 }
@@ -109,7 +132,8 @@ void check_scripts(const config::Config& config, const MasterCheck& node,
   findings.push_back(problem.value_or(Finding{Severity::good, "scripts", "trial runs succeeded"}));
 }
 
-std::vector<Finding> evaluate_sentinel(const config::Config& config, const SentinelCheck& node) {
+std::vector<Finding> evaluate_sentinel(const config::Config& config, const SentinelCheck& node,
+                                       const std::list<MasterCheck>& masters) {
   if (node.failure) {
     const redis::Url& url = config.servers.urls[node.server_index];
     return {{Severity::warning, "reachable", redis::sentinel_failure_text(*node.failure, url)}};
@@ -131,8 +155,9 @@ std::vector<Finding> evaluate_sentinel(const config::Config& config, const Senti
   }
 
   const std::string down_after = redis::master_field(node.state, "down-after-milliseconds");
-  findings.push_back(check_sentinel_failover(parse_milliseconds(down_after), config.lock));
-  for (Finding& finding : check_certificates(node.certificates, os::wall_now()))
+  findings.push_back(check_sentinel_failover(parse_milliseconds(down_after),
+                                             replica_count(node, masters), config));
+  for (Finding& finding : check_certificates(node.certificates, config, os::wall_now()))
     findings.push_back(std::move(finding));
   return findings;
 }
@@ -219,7 +244,7 @@ int check_servers(const config::Config& config, client::BatchClient& client, Log
     if (has_failure(servers.back().findings)) failed.insert(node.server_index);
   }
   for (const SentinelCheck& node : sentinels)
-    servers.push_back({node.server, "Sentinel", evaluate_sentinel(config, node)});
+    servers.push_back({node.server, "Sentinel", evaluate_sentinel(config, node, masters)});
 
   std::vector<Finding> list = evaluate_list(config, masters);
   check_connections(config, client, failed, list);

@@ -60,7 +60,7 @@ class ServerChecks {
     check_replica_access();
     check_replica_clocks();
     check_latency();
-    append(check_certificates(facts_.certificates, now_));
+    append(check_certificates(facts_.certificates, config_, now_));
     return std::move(findings_);
   }
 
@@ -157,7 +157,12 @@ class ServerChecks {
 
   /// Settings are not replicated, so a failover would undo a change on the master alone.
   const char* replica_hint() const {
-    return facts_.info.number("connected_slaves") > 0 ? "\nDo the same on each replica" : "";
+    return facts_.has_replicas() ? "\nDo the same on each replica" : "";
+  }
+
+  void accept_setting(const char* category, const std::string& text) {
+    add(Severity::good, category,
+        text + (facts_.has_replicas() ? "; replicas are not checked" : ""));
   }
 
   /// The advice for enabling AOF. It uses CONFIG SET, because a server that first enables AOF at
@@ -209,10 +214,10 @@ class ServerChecks {
           "unknown: INFO has no maxmemory_policy; make sure that the server does not evict keys");
     }
     if (facts_.info.number("maxmemory") == 0 && policy != "noeviction") {
-      return add(Severity::good, "eviction", policy + ", but memory is not limited (maxmemory)");
+      return accept_setting("eviction", policy + ", but memory is not limited (maxmemory)");
     }
 
-    if (!is_nearly_full()) return add(Severity::good, "eviction", "none");
+    if (!is_nearly_full()) return accept_setting("eviction", "none");
     add(Severity::warning, "eviction",
         "none, but memory is nearly full, and a full server cannot grant locks; raise maxmemory");
   }
@@ -220,11 +225,12 @@ class ServerChecks {
   /// With AOF, a crash of Redis alone loses nothing, but one of its host loses unsynced writes.
   void check_fsync() {
     if (facts_.fsync == "always")
-      return add(Severity::good, "persistence", "AOF is enabled (appendonly)");
+      return accept_setting("persistence", "AOF is enabled (appendonly)");
     if (facts_.fsync == "everysec") {
-      return add(Severity::good, "persistence",
-                 "AOF is enabled, but a crash of the server's host can lose the last two seconds "
-                 "(appendfsync everysec)");
+      return accept_setting(
+          "persistence",
+          "AOF is enabled, but a crash of the server's host can lose the last two seconds "
+          "(appendfsync everysec)");
     }
     if (facts_.fsync != "no") {
       return report_unchecked("persistence", "config|get",
@@ -385,7 +391,8 @@ std::string command_name(std::string command) {
   return ascii_upper(command);
 }
 
-std::vector<Finding> check_certificates(const redis::Certificates& certificates, WallTime now) {
+std::vector<Finding> check_certificates(const redis::Certificates& certificates,
+                                        const config::Config& config, WallTime now) {
   const auto text_of = [now](const redis::Certificate& one) {
     if (one.expiry <= now) return one.description + " has expired";
     const std::int64_t days = (one.expiry - now) / std::chrono::days(1);
@@ -401,7 +408,10 @@ std::vector<Finding> check_certificates(const redis::Certificates& certificates,
   if (!findings.empty() || certificates.empty()) return findings;
 
   const auto first = std::ranges::min_element(certificates, {}, &redis::Certificate::expiry);
-  return {{Severity::good, "certificate", text_of(*first)}};
+  std::string text = text_of(*first);
+  if (!config.servers.tls.certificate.empty())
+    text += "; the client's CAs are checked only if they are in --cert";
+  return {{Severity::good, "certificate", text}};
 }
 
 std::vector<Finding> findings_of(const ServerFacts& facts, const config::Config& config,

@@ -66,6 +66,7 @@ struct ServerFacts {
   redis::Certificates certificates;
 
   bool in_cluster() const { return url.kind == redis::Url::Kind::cluster; }
+  bool has_replicas() const { return info.number("connected_slaves") > 0; }
   /// The server's error for the tested `command`; empty if it has succeeded.
   std::string error_of(const std::string& command) const;
   std::string error_of(Access access) const;
@@ -92,7 +93,8 @@ bool is_request_failure(std::string_view error);
 std::string command_name(std::string command);
 
 /// Returns a warning for each certificate that expires soon, or else names the first to expire.
-std::vector<Finding> check_certificates(const redis::Certificates& certificates, WallTime now);
+std::vector<Finding> check_certificates(const redis::Certificates& certificates,
+                                        const config::Config& config, WallTime now);
 
 /// Evaluates the `facts` about one server.
 std::vector<Finding> findings_of(const ServerFacts& facts, const config::Config& config,

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <string>
+#include <utility>
 
 #include "base/duration.h"
 #include "base/printable.h"
@@ -42,17 +43,7 @@ std::int64_t minutes_that_outlast(core::Timing longest, Duration failover) {
   }
 }
 
-Finding check_failover(const char* setting, bool known, Duration detection,
-                       const config::LockConfig& lock) {
-  const Duration failover = detection + kElection;
-  const std::string estimate =
-      fmt::format("takes up to about {} ({}{})", format_duration(failover), setting,
-                  known ? "" : " cannot be read; assuming its default");
-  if (outlasts(lock.timing, failover)) {
-    return {known ? Severity::good : Severity::warning, "failover",
-            estimate + "; the lease outlasts it"};
-  }
-
+std::string ttl_remedy(const config::LockConfig& lock, Duration failover) {
   // In place of `auto`, this TTL could be too short for the --kill-after of a scheduled job.
   const std::string ttl = printable(ttl_that_outlasts(lock.timing, failover));
   std::string remedy =
@@ -65,8 +56,35 @@ Finding check_failover(const char* setting, bool known, Duration detection,
                     lock.has_auto_ttl ? "already protects" : "would protect",
                     minutes_that_outlast(*lock.auto_timing, failover));
   }
-  return {Severity::warning, "failover",
-          fmt::format("{}, which can stop a running job; {}", estimate, remedy)};
+  return remedy;
+}
+
+Finding check_failover(const char* setting, bool known, Duration detection,
+                       std::optional<std::size_t> replicas, const config::Config& config) {
+  if (replicas == 0U) {
+    return {Severity::warning, "failover",
+            "not possible, because no replica can be promoted; start a replica, or check its "
+            "connection to the master and its replica-priority"};
+  }
+
+  const Duration failover = detection + kElection;
+  const bool is_outlasted = outlasts(config.lock.timing, failover);
+  std::string text = fmt::format("takes up to about {} ({}{})", format_duration(failover), setting,
+                                 known ? "" : " cannot be read; assuming its default");
+  if (!is_outlasted) text += ", which can stop a running job; " + ttl_remedy(config.lock, failover);
+
+  const auto required = config.servers.wait_replicas;
+  if (replicas && std::cmp_less_equal(*replicas, required)) {
+    // This is no warning, because it is the price of stopping a holder in a partition.
+    text += fmt::format(
+        "; it leaves too few replicas for --wait-replicas {}, so it stops a running job and blocks "
+        "new runs unless the old master rejoins in time",
+        required);
+  } else if (is_outlasted) {
+    text += "; the lease outlasts it, if a usable replica is promoted";
+    if (required > 0) text += " and enough others remain for --wait-replicas";
+  }
+  return {known && is_outlasted ? Severity::good : Severity::warning, "failover", text};
 }
 
 }  // namespace
@@ -90,16 +108,17 @@ Finding check_outage(const config::LockConfig& lock) {
 }
 
 Finding check_sentinel_failover(std::optional<Duration> down_after,
-                                const config::LockConfig& lock) {
+                                std::optional<std::size_t> replicas, const config::Config& config) {
   return check_failover("down-after-milliseconds", down_after.has_value(),
-                        down_after.value_or(kDefaultDownAfter), lock);
+                        down_after.value_or(kDefaultDownAfter), replicas, config);
 }
 
 Finding check_cluster_failover(std::optional<Duration> node_timeout,
-                               const config::LockConfig& lock) {
+                               std::optional<std::size_t> replicas, const config::Config& config) {
   // Add 50 %: the timeout counts from a ping, which may be sent half a timeout after the failure.
   const Duration detection = node_timeout.value_or(kDefaultNodeTimeout) * 3 / 2;
-  return check_failover("cluster-node-timeout", node_timeout.has_value(), detection, lock);
+  return check_failover("cluster-node-timeout", node_timeout.has_value(), detection, replicas,
+                        config);
 }
 
 }  // namespace redlock::check

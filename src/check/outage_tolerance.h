@@ -1,6 +1,7 @@
 // Evaluates whether a running job survives an outage or a failover, and which TTL it would need.
 #pragma once
 
+#include <cstddef>
 #include <optional>
 
 #include "check/findings.h"
@@ -11,12 +12,12 @@ namespace redlock::check {
 /// has a price.
 Finding check_outage(const config::LockConfig& lock);
 
-/// Checks whether the lease outlasts a Sentinel failover. `down_after` is the Sentinel's
-/// down-after-milliseconds; nullopt if it could not be read.
-Finding check_sentinel_failover(std::optional<Duration> down_after, const config::LockConfig& lock);
-/// Checks whether the lease outlasts a cluster failover. `node_timeout` is the node's
-/// cluster-node-timeout; nullopt if it could not be read.
+/// These check whether a running job survives the failover of a master with this many `replicas`.
+/// `down_after` is the Sentinel's down-after-milliseconds, and `node_timeout` the node's
+/// cluster-node-timeout. nullopt means that a value could not be read.
+Finding check_sentinel_failover(std::optional<Duration> down_after,
+                                std::optional<std::size_t> replicas, const config::Config& config);
 Finding check_cluster_failover(std::optional<Duration> node_timeout,
-                               const config::LockConfig& lock);
+                               std::optional<std::size_t> replicas, const config::Config& config);
 
 }  // namespace redlock::check

@@ -115,21 +115,36 @@ class PermissionChecks {
     return fmt::format("\n  ACL SETUSER {} {}\n", user.empty() ? "default" : cli_word(user), rules);
   }
 
+  /// ACL SAVE comes first, because it fails where it does not apply. With an aclfile, CONFIG
+  /// REWRITE succeeds but saves no user.
+  std::string save_advice() const {
+    const bool lacks_file = !facts_.info.empty() && facts_.info.field("config_file").empty();
+    return fmt::format(
+        "Save it with ACL SAVE; if that fails because the server has no aclfile, {}. Then repeat "
+        "--check",
+        lacks_file ? "add the rules to --user on its command line" : "use CONFIG REWRITE");
+  }
+
   /// The advice to give `rules` to the user.
-  std::string acl_remedy(const std::string& rules) const {
-    return "run this in redis-cli on every node:" + acl_command(rules) + kSaveAcl;
+  std::string acl_remedy(const std::string& rules, const char* where = "every node") const {
+    return fmt::format("run this in redis-cli on {}:{}{}", where, acl_command(rules),
+                       save_advice());
   }
 
   /// No server tells a user which locks its ACL allows, so runs may or may not work.
   void report_denied_scratch_lock() {
+    // Redis rejects a channel pattern for a user who has `&*`, so add it only if it is missing.
+    std::string own_rules = key_rules(locks_);
+    if (redis::denies_access_to(facts_.error_of("subscribe"), " channel"))
+      own_rules += " " + channel_rule(locks_);
+
     const LockKey all_locks = lock_pattern(config_.lock.prefix, "*");
     add(Severity::bad, kIncomplete,
         fmt::format("the ACL denies the temporary locks of --check ({}). If it allows only certain "
                     "locks on purpose, run this in redis-cli on every node:{}If it should allow "
                     "all locks with this prefix, run this instead:{}{}",
-                    redis::server_error_text(facts_.error_of("eval")),
-                    acl_command(key_rules(locks_) + " " + channel_rule(locks_)),
-                    acl_command(key_rules(all_locks)), kSaveAcl));
+                    redis::server_error_text(facts_.error_of("eval")), acl_command(own_rules),
+                    acl_command(key_rules(all_locks)), save_advice()));
   }
 
   /// Adds the ACL SETUSER rules that fix this error of `command`. They omit permissions that the
@@ -228,11 +243,13 @@ class PermissionChecks {
       const bool is_scan = denial.access == Access::scan;
       if (denial.replica.empty() || (is_scan && facts_.failures.contains("scan"))) continue;
 
+      // The rule is not for the other nodes, which reject a pattern if the user has `~*` there.
       const std::string rule = is_scan ? "+scan" : "~" + store::pause_key(locks_);
       add(Severity::warning, is_scan ? "rights" : "pause",
           fmt::format("replica {} denies {}: after a failover to it, {}; to allow it, {}",
                       denial.replica, is_scan ? "SCAN" : "access to the pause key",
-                      is_scan ? kEffectWithoutScan : kEffectWithoutPause, acl_remedy(rule)));
+                      is_scan ? kEffectWithoutScan : kEffectWithoutPause,
+                      acl_remedy(rule, "that replica")));
     }
     return findings_.size() == before;
   }
@@ -244,14 +261,17 @@ class PermissionChecks {
         std::ranges::any_of(key_errors, is_request_failure))
       return;
 
-    if (is_restricted_) {
-      return add(Severity::good, "rights",
-                 "sufficient for the locks that the ACL allows; for any other lock, a run or a "
-                 "listing gets NOPERM");
-    }
     const bool complete = facts_.unusable_replicas.empty() && facts_.unchecked_replicas.empty() &&
                           std::ranges::none_of(key_errors, redis::is_key_denied);
-    add(Severity::good, "rights", complete ? "complete" : "sufficient on this node");
+    std::string text = complete ? "complete" : "sufficient on this node";
+    if (is_restricted_) {
+      text =
+          "sufficient for the temporary locks; confirm each lock that the ACL allows with a run; "
+          "for any other lock, a run or a listing gets NOPERM";
+    } else if (complete && facts_.has_replicas()) {
+      text += " on this node; on replicas, only the basic permissions are checked";
+    }
+    add(Severity::good, "rights", text);
   }
 
   /// If the server denies `access`, adds `finding` with the reason and returns true. If the ACL is
@@ -292,9 +312,6 @@ class PermissionChecks {
         {Severity::warning, "occurrences",
          "only the last 128 IDs of a job stay done, because its archives cannot be used"});
   }
-
-  static constexpr const char* kSaveAcl =
-      "Save it with CONFIG REWRITE or ACL SAVE, and repeat --check";
 
   const ServerFacts& facts_;
   const config::Config& config_;

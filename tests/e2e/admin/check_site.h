@@ -119,9 +119,10 @@ class Site {
     configure("user = " + user + "\npassword-file = " + directory_.write("password", "password"));
   }
 
-  /// Types `line` into redis-cli on every node.
-  void enter(const std::string& line) const {
+  /// Types `line` into redis-cli on every node, or `only` on the one with that name.
+  void enter(const std::string& line, const std::string& only = "") const {
     for (const RedisServer* node : nodes_) {
+      if (!only.empty() && node->name() != only) continue;
       const Launch cli({"redis-cli", "-u", node->url()});
       REQUIRE_MESSAGE(Launch(cli).stdin_text(line + "\n").run().out == "OK\n", line);
     }
@@ -173,7 +174,7 @@ class Site {
     const std::string& text = finding.text;
     if (const Args commands = phrases_in(text, "ACL SETUSER ", "\n"); !commands.empty()) {
       const std::string& command = is_restricted ? commands.front() : commands.back();
-      enter(command);
+      enter(command, contains(text, "on that replica") ? std::string(split_words(text).at(1)) : "");
       return command;
     }
     if (const Args commands = phrases_in(text, "CONFIG SET ", ",\n"); !commands.empty()) {

@@ -296,6 +296,22 @@ TEST_CASE("the ACL commands that --check prints can be copied as lines, and let 
   CHECK(result.err == "");
 }
 
+TEST_CASE("the advice of --check for saving a user works on a server with an aclfile") {
+  const TempDir dir;
+  RedisServer server(
+      {.arguments = {"--aclfile", dir.write("acl", "user u on >pw ~* &* +@all -set\n")}});
+  CHECK(contains(check(server.url("u:pw"), {"--json"}).out,
+                 R"(ACL SETUSER u +set\nSave it with ACL SAVE; if that fails because)"));
+
+  CHECK(server.command({"ACL", "SETUSER", "u", "+set"}).text == "OK");
+  CHECK(server.command({"ACL", "SAVE"}).text == "OK");
+  server.stop();
+  server.restart();
+  CHECK_EXIT(check(server.url("u:pw")), exit_with(0));
+
+  CHECK(RedisServer().command({"ACL", "SAVE"}).kind == Reply::Kind::error);
+}
+
 TEST_CASE("--check fails for unreachable and duplicate servers") {
   Quorum quorum(3);
   quorum[2].stop();
@@ -322,6 +338,8 @@ TEST_CASE("--check inspects the master and each Sentinel, and counts the replica
   for (std::size_t i = 0; i < 3; ++i) {
     CHECK(contains(good.out, group.sentinel(i).name() + ": Sentinel\n"));
   }
+  CHECK(contains(check(group.url(), {"--wait-replicas", "1", "--json"}).out,
+                 "it leaves too few replicas for --wait-replicas 1"));
   const ProcessResult too_few = check(group.url(), {"--wait-replicas", "2"});
   CHECK_EXIT(too_few, exit_with(78));
   CHECK(contains(too_few.out, "1 of the 2 that --wait-replicas requires"));
@@ -334,6 +352,21 @@ TEST_CASE("--check inspects the master and each Sentinel, and counts the replica
   const ProcessResult minority = check(group.url(), {"--json"});
   CHECK_EXIT(minority, exit_with(78));
   CHECK(contains(minority.out, "requires a majority of the Sentinels"));
+}
+
+TEST_CASE("--check warns if Sentinel has no replica to promote") {
+  SentinelGroup group({.replicas = 1});
+  const auto output = [&group] {
+    const ProcessResult result = check(group.url(), {"--ttl", "10m"});
+    CHECK_EXIT(result, exit_with(0));
+    return result.out;
+  };
+  CHECK(!contains(output(), "WARN  failover"));
+
+  group.server(1).kill9();
+  REQUIRE(wait_until([&group] { return group.server(0).online_replicas() == 0; }));
+  CHECK(contains(output(), "WARN  failover     not possible"));
+  CHECK(!contains(output(), "OK    failover"));
 }
 
 TEST_CASE("--check reports a replica whose fast clock would expire locks early after a failover") {

@@ -163,6 +163,17 @@ TEST_CASE("the advice for a user of one lock does not allow other locks") {
   CHECK(contains(site.check().text, "for any other lock, a run or a listing gets NOPERM"));
 }
 
+TEST_CASE("the advice for a user of one lock can be applied if the user has all channels") {
+  for (const std::string commands : {"+@all", "+@all -subscribe"}) {
+    Site site;
+    with_acl("~lock:backup ~{lock:backup}:* &* " + commands)(site);
+    site.is_restricted = true;
+    site.jobs = {{"--schedule", "30 2 7 1 *", "backup"}};
+    CHECK(site.check().status == exit_with(69));
+    check_advice(site, site.run_all());
+  }
+}
+
 /// One server with these `settings`, and a line in the configuration.
 std::function<void(Site&)> with_settings(const std::string& settings,
                                          const std::string& line = "") {
@@ -250,16 +261,19 @@ TEST_CASE("--check agrees with runs: servers that refuse connections") {
   SUBCASE("protected mode") {
     SKIP_UNLESS(can_unshare());
     const Network network;
-    for (const std::string scheme : {"redis", "redis+cluster"}) {
+    for (const std::string start :
+         {"redis = redis://", "redis = redis://:password@", "redis = redis+cluster://",
+          "wait-replicas = 1\nredis = redis://"}) {
       const auto build = [&](Site& site) {
         const RedisServer& server = site.add_server({.arguments = {"--protected-mode", "yes"},
                                                      .addresses = {Network::address(0)},
                                                      .under = network.on_server_host()},
                                                     false);
-        site.configure("redis = " + replace_all(server.url(), "redis:", scheme + ":"));
+        site.configure(start + server.name());
         site.under = network.on_host(0);
       };
-      check_set_up({"protected mode with " + scheme, build, 77, "DENIED"});
+      check_set_up({"protected mode with " + start, build, 77,
+                    "is running in protected mode (set requirepass", "DENIED"});
     }
   }
 }
@@ -333,6 +347,16 @@ std::function<void(Site&)> with_replica_acl(const Args& rules) {
     site.add_user(kFullAcl);
     for (const std::string& rule : rules) group.server(1).command({"ACL", "SETUSER", "cron", rule});
   };
+}
+
+TEST_CASE("the advice for a key that only a replica denies can be applied") {
+  Site site;
+  with_replica_acl({"resetkeys", "~lock:*", "~{lock:redlock-run?--check}:fence"})(site);
+  CHECK(contains(site.check().text, "denies access to the pause key"));
+  for (const Finding& finding : site.check().findings) {
+    if (finding.about == "pause") site.follow(finding);
+  }
+  CHECK_FALSE(contains(site.check().text, "pause key"));
 }
 
 void add_sentinel_minority(Site& site) {

@@ -1,9 +1,13 @@
 #include <doctest/doctest.h>
 
+#include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "check/findings.h"
+#include "check/outage_tolerance.h"
+#include "support/text.h"
 #include "support/wall_time.h"
 
 namespace redlock::check {
@@ -144,8 +148,9 @@ TEST_CASE("CONFIG REWRITE is advised only if the server has a configuration file
     facts.has_other_keys = false;
     facts.info =
         info("aof_enabled:0\nmaxmemory:9\nmaxmemory_policy:volatile-lru\nconfig_file:" + file);
+    facts.failures["scan"] = "NOPERM this user";
     const std::vector<std::string> found = faults(facts);
-    REQUIRE(found.size() == 2);
+    REQUIRE(found.size() == 3);
     for (const std::string& text : found) {
       CHECK((text.find("CONFIG REWRITE") == std::string::npos) == file.empty());
       CHECK((text.find("command line") != std::string::npos) == file.empty());
@@ -176,6 +181,42 @@ TEST_CASE("with an occurrence, eviction and missing persistence warn of a repeat
   REQUIRE(found.size() == 2);
   for (const std::string& text : found) CHECK(text.find("job can run again") != std::string::npos);
   CHECK(faults(good_server(), config).empty());
+}
+
+TEST_CASE("an OK finding says what it does not cover") {
+  ServerFacts facts = good_server();
+  facts.certificates = {{"one", kNow + Seconds(9'000'000)}};
+  config::Config config = default_config();
+  config.servers.tls.certificate = "client.crt";
+
+  std::map<std::string, std::string> texts;
+  for (const Finding& one : findings_of(facts, config, kNow)) texts[one.category] = one.text;
+  CHECK(texts["rights"].ends_with("on replicas, only the basic permissions are checked"));
+  CHECK(texts["eviction"].ends_with("replicas are not checked"));
+  CHECK(texts["persistence"].ends_with("replicas are not checked"));
+  CHECK(texts["certificate"].ends_with("only if they are in --cert"));
+}
+
+TEST_CASE("a job survives a failover only if enough replicas remain") {
+  struct Row {
+    std::optional<std::size_t> replicas;
+    int required;
+    Severity severity;
+    std::string text;
+  };
+  for (const Row& row : {Row{0, 0, Severity::warning, "no replica can be promoted"},
+                         Row{1, 0, Severity::good, "the lease outlasts it"},
+                         Row{1, 1, Severity::good, "so it stops a running job"},
+                         Row{2, 1, Severity::good, "the lease outlasts it"},
+                         Row{std::nullopt, 1, Severity::good, "and enough others remain"}}) {
+    config::Config config = default_config();
+    config.servers.wait_replicas = row.required;
+    for (const auto evaluate : {check_sentinel_failover, check_cluster_failover}) {
+      const Finding finding = evaluate(Duration::seconds(1), row.replicas, config);
+      CHECK(finding.severity == row.severity);
+      CHECK_MESSAGE(test::contains(finding.text, row.text), finding.text);
+    }
+  }
 }
 
 }  // namespace
