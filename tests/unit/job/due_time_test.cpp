@@ -51,6 +51,17 @@ TEST_CASE("a manual success covers the times until its end, and no later one") {
   CHECK(job.due(night(3) + kHour) == night(4));
 }
 
+TEST_CASE(
+    "a manual success does not cover a time that the slow clock of its host has not reached") {
+  Nightly job = healthy();
+  job.skew = -5 * kMinute;
+  job.finish(job.manual_run(night(1) + kMinute, kMinute));
+  CHECK(job.overdue(night(1) + kHour) == Answer::yes);
+
+  job.finish(job.manual_run(night(1) + kHour, kMinute));
+  CHECK(job.overdue(night(1) + (2 * kHour)) == Answer::no);
+}
+
 TEST_CASE("a run that holds the lock has until the following time") {
   Nightly job = healthy();
   SUBCASE("a scheduled run") {
