@@ -151,17 +151,22 @@ inline std::vector<Intended> intended_since_110() {
   };
 }
 
-/// The differences that 1.4.0 announces.
-inline std::vector<Intended> intended_since_130() {
+/// The differences that 1.4.1 announces.
+inline std::vector<Intended> intended_since_140() {
   return {
       {k010,
-       k130,
+       k140,
        "the version and the help text describe this version",
        [](Comparison& c) {
          if (c.step.has_any({"--version", "--help"})) c.old.output = c.now.output;
        },
-       {.oldest = k100, .steps = {{{{"--version"}}}}}},
+       {.oldest = k100, .steps = {{{{"--version"}}}, {{{"--help"}}}}}},
+  };
+}
 
+/// The differences that 1.4.0 announces.
+inline std::vector<Intended> intended_since_130() {
+  return {
       {k130,
        k130,
        "as in 1.2.0, a check with --remind does not wait if it lacks the password",
@@ -724,8 +729,8 @@ inline std::vector<Intended> intended_since_010() {
 inline std::vector<Intended> intended_differences() {
   std::vector<Intended> all;
   for (const auto& part :
-       {intended_since_130(), intended_since_120(), intended_since_110(), intended_for_outages(),
-        intended_for_pauses(), intended_since_100(), intended_since_010()})
+       {intended_since_140(), intended_since_130(), intended_since_120(), intended_since_110(),
+        intended_for_outages(), intended_for_pauses(), intended_since_100(), intended_since_010()})
     all.insert(all.end(), part.begin(), part.end());
   return all;
 }
