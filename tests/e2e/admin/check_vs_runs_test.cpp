@@ -272,8 +272,8 @@ TEST_CASE("--check agrees with runs: servers that refuse connections") {
         site.configure(start + server.name());
         site.under = network.on_host(0);
       };
-      check_set_up({"protected mode with " + start, build, 77,
-                    "is running in protected mode (set requirepass", "DENIED"});
+      check_set_up({"protected mode with " + start, build, 77, "in protected mode (set requirepass",
+                    "DENIED"});
     }
   }
 }

@@ -7,6 +7,7 @@
 
 #include "support/lock_run.h"
 #include "support/phrases.h"
+#include "support/requirements.h"
 #include "support/strace.h"
 #include "support/temp_dir.h"
 
@@ -152,6 +153,8 @@ TEST_CASE("an error about a path says that '~' and variables are not expanded") 
 }
 
 TEST_CASE("a file that cannot be read is reported with the system's error") {
+  // strace selects the reads by the path of their descriptor.
+  SKIP_UNLESS(can_inspect_runner());
   RedisServer server;
   const TempDir dir;
   const std::string path = dir.write("file", "# text\n");
