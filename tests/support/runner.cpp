@@ -27,6 +27,7 @@
 #include "support/retry.h"
 #include "support/seed.h"
 #include "support/skip.h"
+#include "support/test_size.h"
 
 namespace redlock::test {
 namespace {
@@ -125,12 +126,18 @@ void retry(char** argv, int times) {
   ::execv("/proc/self/exe", args.data());
 }
 
+/// The quick run should fail only because of the change under test, so the search for new cases is
+/// left to the full size.
+std::uint64_t default_seed() {
+  return is_full_size() ? std::uint64_t{std::random_device()()} + 1 : 1;
+}
+
 int run(int argc, char** argv) {
   const char* const given = std::getenv(kRetriesVariable);
   const int retries = given == nullptr ? 0 : std::atoi(given);
   ::unsetenv(kRetriesVariable);
   if (std::getenv(kSeedVariable) == nullptr) {
-    ::setenv(kSeedVariable, std::to_string(std::uint64_t{std::random_device()()} + 1).c_str(), 1);
+    ::setenv(kSeedVariable, std::to_string(default_seed()).c_str(), 1);
   }
   seed = std::stoull(std::getenv(kSeedVariable));
 

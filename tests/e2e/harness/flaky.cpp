@@ -111,6 +111,10 @@ TEST_CASE("is randomized") {
   CHECK(false);
 }
 
+TEST_CASE("prints its seed") {
+  CHECK(test_seed() > 0);
+}
+
 TEST_CASE("waits for a condition") {
   CHECK(wait_until([] { return true; }));
   fail_once("ran");

@@ -162,14 +162,30 @@ TEST_CASE("a failed test is never retried after an overlap or a repeat") {
 TEST_CASE("a retry uses the same seed, which is printed and can be chosen") {
   const TempDir dir;
   Launch randomized({RR_FLAKY, "--test-case=is randomized"});
+  randomized.env("RR_WHOLE", "1");
   const ProcessResult result = randomized.env("RR_FLAKY_LOG", dir.file("log")).run();
   const std::string seeds = read_file(dir.file("log"));
   const std::string first = seeds.substr(0, seeds.find('\n') + 1);
   CHECK(seeds == first + first + first);
   CHECK(contains(result.out, "RR_TEST_SEED=" + first));
-  CHECK(retry_outcome("is randomized") != exit_with(1) + ": " + seeds);
   CHECK_EXIT(randomized.env("RR_TEST_SEED", "7").run(), exit_with(1));
   CHECK(read_file(dir.file("log")) == seeds + "7\n7\n7\n");
+}
+
+TEST_CASE("the default seed is constant in the quick run, and new in each run at full size") {
+  const auto output_with = [](const std::vector<std::string>& variables) {
+    return Launch({"env"})
+        .args(variables)
+        .args({RR_FLAKY, "--test-case=prints its seed"})
+        .run()
+        .out;
+  };
+
+  CHECK(contains(output_with({}), "RR_TEST_SEED=1\n"));
+  CHECK(contains(output_with({"RR_TEST_SEED=7"}), "RR_TEST_SEED=7\n"));
+
+  const std::string first = output_with({"RR_WHOLE=1"});
+  CHECK(output_with({"RR_WHOLE=1"}) != first);
 }
 
 TEST_CASE("no test draws a seed of its own, which would change in a retry") {

@@ -678,9 +678,7 @@ class World {
 };
 
 TEST_CASE("in a simulated year, the due time and the listed times follow the four rules") {
-  // The default is a constant, so that a rare coincidence of the permitted cases cannot fail an
-  // unrelated change. RR_TEST_SEED selects another year.
-  Dice dice(std::getenv("RR_TEST_SEED") == nullptr ? 1 : test::test_seed());
+  Dice dice(test::test_seed());
   Hosts hosts;
   for (Host& host : hosts) {
     host = {.skew = dice.between(-kMaxSkew, kMaxSkew),
