@@ -20,19 +20,18 @@ void require_ok(RedisServer& node, const std::vector<std::string>& args) {
 
 Cluster::Cluster(std::size_t masters, std::size_t replicas_per_master,
                  const std::function<RedisServer::Options(std::size_t)>& options_of) {
-  std::vector<std::string> bus_ports;
   const std::size_t count = masters * (1 + replicas_per_master);
   for (std::size_t i = 0; i < count; ++i) {
     RedisServer::Options options = options_of(i);
-    bus_ports.push_back(std::to_string(ReservedPort().number()));
+    const std::string bus_port = std::to_string(bus_ports_.emplace_back().number());
     options.arguments.insert(options.arguments.end(),
-                             {"--cluster-enabled", "yes", "--cluster-port", bus_ports[i],
+                             {"--cluster-enabled", "yes", "--cluster-port", bus_port,
                               "--cluster-node-timeout", "1500", "--repl-diskless-sync-delay", "0"});
     nodes_.push_back(std::make_unique<RedisServer>(std::move(options)));
     require_ok(node(i), {"CLUSTER", "SET-CONFIG-EPOCH", std::to_string(i + 1)});
     if (i > 0) {
       require_ok(node(0),
-                 {"CLUSTER", "MEET", "127.0.0.1", std::to_string(node(i).port()), bus_ports[i]});
+                 {"CLUSTER", "MEET", "127.0.0.1", std::to_string(node(i).port()), bus_port});
     }
   }
   for (std::size_t i = 0; i < masters; ++i) {

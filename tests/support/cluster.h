@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstddef>
+#include <deque>
 #include <functional>
 #include <memory>
 #include <string>
@@ -42,6 +43,7 @@ class Cluster {
   static std::string id(RedisServer& node);
   std::string slot(const std::string& key);
 
+  std::deque<ReservedPort> bus_ports_;
   std::vector<std::unique_ptr<RedisServer>> nodes_;
 };
 

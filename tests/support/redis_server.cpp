@@ -36,6 +36,10 @@ int bind_loopback(std::uint16_t& port) {
   REQUIRE(::bind(fd, generic, length) == 0);
   REQUIRE(::getsockname(fd, generic, &length) == 0);
   port = ::ntohs(address.sin_port);
+
+  // This lets a server bind the port by its number. The kernel still skips it when it selects one.
+  const int on = 1;
+  REQUIRE(::setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) == 0);
   return fd;
 }
 
@@ -87,12 +91,7 @@ ReservedPort::ReservedPort() {
   fd_ = bind_loopback(number_);
 }
 ReservedPort::~ReservedPort() {
-  release();
-}
-
-void ReservedPort::release() {
-  if (fd_ >= 0) ::close(fd_);
-  fd_ = -1;
+  ::close(fd_);
 }
 
 void RedisServer::ContextDeleter::operator()(redisContext* context) const {
@@ -100,6 +99,7 @@ void RedisServer::ContextDeleter::operator()(redisContext* context) const {
 }
 
 RedisServer::RedisServer(Options options) : options_(std::move(options)), port_(options_.port) {
+  if (port_ == 0) port_ = reserved_port_.emplace().number();
   require_start();
 }
 
@@ -108,8 +108,8 @@ RedisServer::~RedisServer() {
 }
 
 void RedisServer::require_start() {
+  // A child that a killed server has just forked may still have its listening socket.
   for (int attempt = 0; attempt < kStartAttempts; ++attempt) {
-    if (options_.port == 0 && attempt > 0) port_ = 0;
     if (launch()) return;
   }
   FAIL("redis-server did not start: " << read_file(directory_.file("log")));
@@ -153,7 +153,6 @@ std::vector<std::string> RedisServer::command_line() const {
 
 bool RedisServer::launch() {
   connection_.reset();
-  if (port_ == 0) port_ = ReservedPort().number();
   std::vector<std::string> argv = command_line();
   std::vector<char*> pointers;
   for (std::string& each : argv) pointers.push_back(each.data());
@@ -172,7 +171,7 @@ bool RedisServer::launch() {
     ::execvp(pointers[0], pointers.data());
     ::_exit(99);
   }
-  // The server exits if another process has bound the port in the meantime. Compare the pid, so
+  // The server exits if another process is listening on the port. Compare the pid, so
   // that a reply from a different server is not accepted.
   bool dead = false;
   const bool ready = wait_until([this, &dead] {
@@ -252,7 +251,6 @@ void RedisServer::stop() {
 
 void RedisServer::restart() {
   REQUIRE(pid_ == -1);
-  options_.port = port_;
   require_start();
 }
 

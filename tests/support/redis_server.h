@@ -27,7 +27,9 @@ struct Reply {
   std::vector<Reply> elements;
 };
 
-/// A loopback port that is bound but not listening, so connections to it are refused.
+/// A loopback port that is bound but not listening, so connections to it are refused. A server
+/// that sets SO_REUSEADDR, as Redis does, can listen on it. Keep the object for as long as the
+/// number is in use, or the kernel may assign the port to another test.
 class ReservedPort {
  public:
   ReservedPort();
@@ -36,8 +38,6 @@ class ReservedPort {
   ~ReservedPort();
 
   std::uint16_t number() const { return number_; }
-  /// Frees the port so that a server can bind it.
-  void release();
 
  private:
   int fd_ = -1;
@@ -52,7 +52,7 @@ class RedisServer {
     std::vector<std::string> arguments{};
     /// Sets requirepass; command() authenticates with it.
     std::string password{};
-    /// 0 selects a free port.
+    /// 0 selects a free port, which stays reserved while the server is stopped.
     std::uint16_t port = 0;
     /// Bind addresses; url() uses the first.
     std::vector<std::string> addresses{"127.0.0.1"};
@@ -140,6 +140,7 @@ class RedisServer {
 
   Options options_;
   TempDir directory_;
+  std::optional<ReservedPort> reserved_port_;
   std::uint16_t port_ = 0;
   pid_t pid_ = -1;
   std::unique_ptr<redisContext, ContextDeleter> connection_;

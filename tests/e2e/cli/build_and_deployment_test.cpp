@@ -80,7 +80,8 @@ TEST_CASE("the version has a suffix only if the build asks for one") {
 
 TEST_CASE("TLS can be configured through a pipe") {
   const Certificates certificates;
-  const std::uint16_t port = ReservedPort().number();
+  const ReservedPort reserved;
+  const std::uint16_t port = reserved.number();
   RedisServer server({.arguments = certificates.server_arguments(port, "server", "no")});
   const std::string lines = "redis = rediss://127.0.0.1:" + std::to_string(port) +
                             "\\ncacert = " + certificates.ca_certificate();

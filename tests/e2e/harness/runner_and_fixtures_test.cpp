@@ -1,12 +1,15 @@
 // Self-tests of the harness, which show that the tests built on it can fail.
 #include <doctest/doctest.h>
+#include <netinet/in.h>
 #include <signal.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include <filesystem>
 
 #include "support/job_log.h"
 #include "support/lock_run.h"
+#include "support/loopback.h"
 #include "support/process.h"
 #include "support/strace.h"
 
@@ -292,6 +295,20 @@ TEST_CASE("a test server can be queried, paused, killed and restarted empty on t
   server.restart();
   CHECK(server.port() == port);
   CHECK(server.keys().empty());
+}
+
+TEST_CASE("the port of a stopped test server refuses connections, but is not free") {
+  RedisServer server;
+  server.kill9();
+  CHECK(!connect_to_loopback(server.port()));
+
+  const UniqueFd other(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  REQUIRE(other.get() >= 0);
+  sockaddr_in address{};
+  address.sin_family = AF_INET;
+  address.sin_port = ::htons(server.port());
+  address.sin_addr.s_addr = ::htonl(INADDR_LOOPBACK);
+  CHECK(::bind(other.get(), reinterpret_cast<sockaddr*>(&address), sizeof address) == -1);
 }
 
 TEST_CASE("a test server with a password rejects unauthenticated clients") {

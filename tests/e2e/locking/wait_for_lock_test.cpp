@@ -174,14 +174,12 @@ TEST_CASE("a key without a TTL is reported as never expiring and is not modified
 }
 
 TEST_CASE("a server that starts during the wait is used") {
-  ReservedPort port;
+  const ReservedPort port;
   Run waiter = redlock({"-r", "redis://127.0.0.1:" + std::to_string(port.number()), "-w", "60s",
                         "job", "sh", "-c", "exit 7"})
                    .start();
   CHECK(holds_for(milliseconds(500), [&waiter] { return !waiter.ended(); }));
-  const std::uint16_t number = port.number();
-  port.release();
-  RedisServer server({{}, "", number});
+  RedisServer server({.port = port.number()});
   CHECK_EXIT(waiter.wait(), exit_with(7));
   CHECK(only_records_left(server));
 }

@@ -93,7 +93,8 @@ TEST_CASE("the page explains the messages about TLS, and its remedies work") {
   const Certificates certificates;
   certificates.sign("named", "DNS:lock.example");
   certificates.sign("client", "DNS:client");
-  const std::uint16_t port = ReservedPort().number();
+  const ReservedPort reserved;
+  const std::uint16_t port = reserved.number();
   const RedisServer server({.arguments = certificates.server_arguments(port, "named", "yes")});
   const std::string address = "127.0.0.1:" + std::to_string(port);
   std::vector<std::string> options{"-q", "-r", "redis://" + address};

@@ -228,9 +228,8 @@ TEST_CASE("a redis:// URL that points to a Sentinel exits 78 and is diagnosed") 
   const TempDir dir;
   const std::string config = dir.write(
       "sentinel.conf", "sentinel monitor m 127.0.0.1 " + std::to_string(master.port()) + " 1\n");
-  ReservedPort port;
+  const ReservedPort port;
   const std::string number = std::to_string(port.number());
-  port.release();
   const Run sentinel =
       Launch({"redis-server", config, "--sentinel", "--port", number, "--bind", "127.0.0.1"})
           .start();

@@ -110,7 +110,8 @@ struct TlsPort {
   }
 
   const Certificates certificates;
-  const std::uint16_t port = ReservedPort().number();
+  const ReservedPort reserved;
+  const std::uint16_t port = reserved.number();
   RedisServer server;
 };
 

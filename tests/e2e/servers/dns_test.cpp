@@ -104,7 +104,8 @@ TEST_CASE("a server is reachable over IPv6, by address and by name") {
 
 TEST_CASE("the lease is kept when the host name moves to a promoted replica") {
   SKIP_UNLESS(is_privileged());
-  const std::uint16_t port = ReservedPort().number();
+  const ReservedPort reserved;
+  const std::uint16_t port = reserved.number();
   RedisServer first({.port = port, .addresses = {"127.0.0.11"}});
   RedisServer second({.arguments = {"--replicaof", "127.0.0.11", std::to_string(port)},
                       .port = port,

@@ -300,12 +300,11 @@ TEST_CASE("an idle connection closed by the server is reopened transparently") {
 }
 
 TEST_CASE("a node connects to a server that starts after the first attempt") {
-  ReservedPort port;
+  const ReservedPort port;
   NodeDriver driver("redis://127.0.0.1:" + std::to_string(port.number()));
   CHECK(driver.outcome(driver.acquire()).reply_code == ReplyCode::unknown);
   RedisServer::Options options;
   options.port = port.number();
-  port.release();
   const RedisServer server(options);
   CHECK(driver.outcome(driver.acquire()).reply_code == ReplyCode::granted);
 }

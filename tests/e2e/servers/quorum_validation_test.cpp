@@ -117,7 +117,7 @@ TEST_CASE("a run on 2 servers exits 69 if one is down") {
 /// A Sentinel that monitors `master`.
 struct Sentinel {
   TempDir dir;
-  ReservedPort port;
+  const ReservedPort port;
   Run run;
 
   explicit Sentinel(const RedisServer& master) : run(start(master)) {
@@ -128,7 +128,6 @@ struct Sentinel {
   }
   Run start(const RedisServer& master) {
     const std::string number = std::to_string(port.number());
-    port.release();
     const std::string file =
         dir.write("sentinel.conf", "port " + number + "\nbind 127.0.0.1\ndir " + dir.path() +
                                        "\nsentinel monitor mymaster 127.0.0.1 " +

@@ -25,7 +25,8 @@ struct TlsServer {
   std::string url() const { return "rediss://127.0.0.1:" + std::to_string(port); }
   std::string slow_url() const { return "rediss://" + network.name(); }
 
-  const std::uint16_t port = ReservedPort().number();
+  const ReservedPort reserved;
+  const std::uint16_t port = reserved.number();
   RedisServer server;
   Proxy network;
 };
