@@ -57,6 +57,10 @@ class RespSocket {
   std::string input_;
 };
 
+bool is_pubsub_message(const std::string& value) {
+  return value.starts_with("*3\r\n" + resp::bulk("message"));
+}
+
 /// Whether the digits in [begin, end) are a whole RESP value or the end of HOST:PORT.
 bool is_port_position(const std::string& text, std::size_t begin, std::size_t end) {
   return begin > 0 && (text[begin - 1] == ':' || text[begin - 1] == '\n') &&
@@ -135,7 +139,13 @@ void FaultProxy::serve(UniqueFd client, std::size_t server) {
       continue;
     }
     upstream.write(*request);
-    const std::optional<std::string> reply = upstream.read();
+    std::optional<std::string> reply = upstream.read();
+    // Messages may precede the reply. A cluster also delivers those published on other nodes.
+    while (reply && is_pubsub_message(*reply)) {
+      downstream.write(*reply);
+      reply = upstream.read();
+    }
+
     if (!reply || fault == Kind::lost_reply) return;
     downstream.write(with_proxy_ports(*reply));
   }

@@ -2,6 +2,7 @@
 #include <doctest/doctest.h>
 #include <signal.h>
 
+#include "support/fault_proxy.h"
 #include "support/job_log.h"
 #include "support/lock_run.h"
 #include "support/network.h"
@@ -185,6 +186,23 @@ TEST_CASE("a test network leaves no processes when it goes out of scope") {
     CHECK(machines.size() == 1 + Network::kHosts);
   }
   for (const pid_t pid : machines) CHECK(!is_running(pid));
+}
+
+TEST_CASE("the fault proxy does not take a Pub/Sub message for a reply") {
+  RedisServer server;
+  FaultProxy proxy({&server});
+  const std::string script = R"(
+    exec 3<> "/dev/tcp/${1/://}"
+    printf '*2\r\n$9\r\nSUBSCRIBE\r\n$4\r\nnews\r\n' >&3
+    grep -q subscribe <&3
+    redis-cli -u "$2" PUBLISH news hello
+    printf '*1\r\n$11\r\nUNSUBSCRIBE\r\n' >&3
+    sed /unsubscribe/q <&3)";
+
+  const ProcessResult result = proxy.run(
+      Launch({"bash", "-c", script, "bash", proxy.with_proxy_ports(server.name()), server.url()}));
+  CHECK(contains(result.out, "hello"));
+  CHECK(contains(result.out, "unsubscribe"));
 }
 
 }  // namespace
