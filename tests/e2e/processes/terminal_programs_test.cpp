@@ -4,6 +4,7 @@
 
 #include <cstdlib>
 #include <string>
+#include <vector>
 
 #include "support/process.h"
 #include "support/shell_session.h"
@@ -46,6 +47,18 @@ TEST_CASE("an editor can be suspended and resumed, saves its file and restores t
   });
 }
 
+/// Call this once less has written a page: it then sleeps only to read a key. The state of a
+/// process is readable without the ptrace permission that /proc/PID/syscall requires.
+void wait_until_pager_reads(ShellSession& user) {
+  user.wait_for([&user] {
+    const std::vector<pid_t> pagers = user.processes("less");
+    if (pagers.empty()) return false;
+
+    const auto stat = process_stat(pagers.front());
+    return stat && stat->state == 'S';
+  });
+}
+
 TEST_CASE("a pager that reads a file or a pipe can be suspended and resumed") {
   for (const std::string line : {"seq 1 200 > $D/n; $L less $D/n", "seq 1 200 | $L less"}) {
     CAPTURE(line);
@@ -54,6 +67,8 @@ TEST_CASE("a pager that reads a file or a pipe can be suspended and resumed") {
       user.expect_output("\n23\n");
       user.type(" ");
       user.expect_output("\n46\n");
+      // less 590 does not act on a Ctrl-Z that arrives between its write and its read.
+      wait_until_pager_reads(user);
       user.type(kCtrlZ);
       user.expect_output("Stopped");
       user.expect_output("]% ");
