@@ -8,12 +8,15 @@
 
 #include "support/document.h"
 #include "support/lock_run.h"
+#include "support/machine.h"
 #include "support/retry.h"
 
 namespace redlock::test {
 namespace {
 
-/// $1 is the sandbox directory. overlay() mounts a sandbox directory over a host directory, with
+/// $1 is the sandbox directory, and $2 that of the test programs.
+///
+/// overlay() mounts a sandbox directory over a host directory, with
 /// symlinks to all host entries that the sandbox does not override. The links do not pass through
 /// $1, which only root can access.
 constexpr const char* kSetUp = R"(
@@ -32,10 +35,15 @@ overlay() {
 }
 ip link set lo up
 find "$1" -mindepth 1 -type d -exec chmod 755 {} +
-mount --bind "$1/usr/local" /usr/local
+# Keep the probe and the LD_PRELOAD libraries visible if the sandbox replaces a parent directory.
+case $2 in /srv/* | /usr/local/*)
+  (umask 022 && mkdir -p "$1$2")
+  mount --bind -o ro "$2" "$1$2"
+esac
+mount --rbind "$1/usr/local" /usr/local
 overlay "$1" /etc
 overlay "$1" /usr/sbin
-mount --bind "$1/srv" /srv
+mount --rbind "$1/srv" /srv
 mount -t tmpfs tmpfs /run
 mkdir /run/lock
 chmod 777 /run/lock /srv
@@ -98,8 +106,9 @@ void Sandbox::start() {
   write("/etc/hosts", kHosts);
   write("/etc/crontab", "");
   dir_.write("usr/sbin/sendmail", "#!/bin/sh\nexec cat >> /srv/mail\n", 0755);
-  namespace_ = std::make_unique<Run>(
-      Launch({"unshare", "--mount", "--net", "sh", "-c", kSetUp, "sh", dir_.path()}).start());
+  namespace_ = std::make_unique<Run>(Launch({"unshare", "--mount", "--net", "sh", "-c", kSetUp,
+                                             "sh", dir_.path(), executable_directory()})
+                                         .start());
   const bool ready = wait_until([this] { return exists("/srv/ready") || namespace_->ended(); });
   REQUIRE_MESSAGE((ready && !namespace_->ended()),
                   "cannot create the sandbox (requires root): " << namespace_->err());
