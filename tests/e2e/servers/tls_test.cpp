@@ -211,6 +211,46 @@ TEST_CASE("a scheme that does not match the port fails with a hint") {
   CHECK_MESSAGE(contains(plain.err, "TLS"), plain.err);
 }
 
+TEST_CASE("TLS 1.2 is required even if the system's configuration allows older versions") {
+  const TempDir dir;
+  // OpenSSL 3 supports the older versions only at security level 0.
+  const std::string permissive = dir.write("openssl.cnf", R"(
+openssl_conf = init
+[init]
+ssl_conf = ssl
+[ssl]
+system_default = defaults
+[defaults]
+MinProtocol = TLSv1
+CipherString = DEFAULT:@SECLEVEL=0
+)");
+  const std::vector<std::string> env{"env", "OPENSSL_CONF=" + permissive};
+
+  const Certificates certificates;
+  const std::string ca = certificates.ca_certificate();
+  const ReservedPort port;
+  RedisServer server(
+      {.arguments = certificates.server_arguments(port.number(), "server", "no"), .under = env});
+  const std::string url = "rediss://127.0.0.1:" + std::to_string(port.number());
+
+  const auto start_with = [&](const std::string& version) {
+    REQUIRE(server.command({"CONFIG", "SET", "tls-protocols", version}).text == "OK");
+    // A client without a minimum of its own shows that the version works.
+    const ProcessResult control =
+        Launch({"redis-cli", "-u", url, "--cacert", ca, "PING"}).under(env).run();
+    REQUIRE_MESSAGE(control.out == "PONG\n", version, ": ", control.err);
+
+    return redlock({"-vv", "-r", url, "--cacert", ca, "job", "true"}).under(env).start();
+  };
+
+  CHECK_EXIT(start_with("TLSv1.2").wait(), exit_with(0));
+
+  // The run would retry until --connect-timeout, so wait only for its first failure.
+  Run refused = start_with("TLSv1.1");
+  REQUIRE(wait_until([&] { return refused.ended() || contains(refused.err(), "TLS failed"); }));
+  CHECK_MESSAGE(contains(refused.err(), "alert protocol version"), refused.err());
+}
+
 TEST_CASE("a lease survives reconnects and certificate renewals") {
   const Certificates certificates;
   certificates.sign("client", "DNS:client");
