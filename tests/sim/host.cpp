@@ -152,6 +152,7 @@ void Host::turn() {
 
 void Host::feed(const core::RunInput& input) {
   if (const auto* reply = std::get_if<core::ServerReply>(&input)) {
+    record_refusal(*reply);
     world_.checks.on_reply(*this, *reply);
   }
   ++world_.counts.steps;
@@ -167,6 +168,17 @@ void Host::feed(const core::RunInput& input) {
     perform(effect);
     if (!run_) return;
   }
+}
+
+void Host::record_refusal(const core::ServerReply& reply) {
+  const std::size_t server = links[reply.server.get()]->server();
+  const core::ReplyCode code = reply.outcome.reply_code;
+  if (code == core::ReplyCode::held)
+    world_.record(index, "node %n has the key of " + reply.outcome.holder.token, server);
+  if (code == core::ReplyCode::finished)
+    world_.record(index, "node %n is free, but grants no start", server);
+  if (code == core::ReplyCode::below_min_uptime)
+    world_.record(index, "node %n is below the minimum uptime", server);
 }
 
 void Host::record_effect(const core::RunEffect& effect) {
@@ -217,7 +229,9 @@ void Host::send(const core::Send& out) {
       "queues at node %n (attempt %v)"};
   const std::size_t number = out.request.attempt.get();
   Link& link = *links.at(out.server.get());
-  world_.record(index, kMessages[static_cast<int>(out.request.kind)], link.server(), number);
+  const char* const text = out.request.reads_only ? "reads node %n after --max-delay (attempt %v)"
+                                                  : kMessages[static_cast<int>(out.request.kind)];
+  world_.record(index, text, link.server(), number);
   if (floors_.size() < number) {
     floors_.resize(number, wall_ms());
     attempt_ = out.request.attempt;

@@ -90,6 +90,7 @@ class Host {
   void suspend();
   void finish(const core::Verdict& what);
   void end_run();
+  void record_refusal(const core::ServerReply& reply);
   void record_effect(const core::RunEffect& effect);
   std::uint64_t wall_ms() const;
 

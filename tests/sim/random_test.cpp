@@ -58,7 +58,7 @@ std::string end_of(const std::vector<std::string>& lines) {
 bool passes(const Plan& plan, const Report& report) {
   if (report.violations.empty()) return true;
   const Report again = run_simulation(plan, true);
-  FAIL_CHECK("SIM_SEED=" << plan.seed << ": " << report.violations[0].text << '\n'
+  FAIL_CHECK("SIM_SEED=" << plan.seed << ": " << report.violations[0].text << "\n"
                          << end_of(again.lines));
   return false;
 }
