@@ -44,6 +44,7 @@ void Lease::begin_attempt() {
   state_ = State::acquiring;
   retry_.count_attempt(now() - current_.replies.began());
   context_.attempt = next_attempt(context_.attempt, choose_slot(), config().slots);
+  occurrence_.remember_starts(current_.replies);
   current_ = CurrentAttempt(now(), config().servers);
 
   for (std::size_t i = 0; i < config().servers; ++i) {

@@ -71,6 +71,16 @@ Starts OccurrenceProgress::other_starts(const LeaseContext& context,
   return all;
 }
 
+bool OccurrenceProgress::has_new_holder(const LeaseContext& context,
+                                        const AttemptReplies& replies) const {
+  return std::ranges::any_of(other_starts(context, replies), [&](const Start& start) {
+    const auto known = std::ranges::find(known_starts_, start.run, &Start::run);
+    const bool is_new = known == known_starts_.end() || known->attempt < start.attempt;
+    return is_new && start.state == Start::State::running &&
+           replies.holder_count(context, start.run) > 0;
+  });
+}
+
 /// A result goes to every server that lacks it, which also restores a lost or missed success.
 bool OccurrenceProgress::needs_record(const LeaseContext& context, std::size_t server) const {
   return result_ ? !has_result_[server] : context.servers[server].may_have_start();

@@ -26,6 +26,8 @@ class OccurrenceProgress {
   void add_to_release(const LeaseContext& context, std::size_t server, Request& request) const;
   /// Handles the starts that `server` has reported. A success among them becomes result().
   void read_record(LeaseContext& context, std::size_t server, const Starts& starts);
+  /// Stores the starts that an attempt has found, before the next attempt begins.
+  void remember_starts(const AttemptReplies& replies) { known_starts_ = replies.starts({}); }
   /// Records that a server has executed a release, and so has stored its result or cancellation.
   void confirm_release(const CompletedRequest& reply);
   /// Makes later acquires omit `max_starts`, so that no server refuses the lock by its own count.
@@ -40,6 +42,8 @@ class OccurrenceProgress {
   const std::optional<Start>& result() const { return result_; }
   /// The starts of other runs that count towards --attempts.
   Starts other_starts(const LeaseContext& context, const AttemptReplies& replies) const;
+  /// Whether a server has the key of a running start that the previous attempt did not find.
+  bool has_new_holder(const LeaseContext& context, const AttemptReplies& replies) const;
   /// Whether `server` has yet to store result(), or the cancellation of our start.
   bool needs_record(const LeaseContext& context, std::size_t server) const;
   /// Whether a quorum has stored result(); true if there is none.
@@ -50,6 +54,7 @@ class OccurrenceProgress {
   std::vector<bool> has_result_;  ///< by server: it has stored `result_`, or another success
   bool is_exhausted_ = false;     ///< no further start is allowed
   bool ignores_server_counts_ = false;
+  Starts known_starts_;  ///< those that the previous attempt has found
 };
 
 }  // namespace redlock::core

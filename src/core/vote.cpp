@@ -95,10 +95,12 @@ bool holder_outlasts_ttl(const Vote::View& in) {
   return count_held(in, outlasts) > 0;
 }
 
-/// Whether a late attempt has found the lock free on a quorum.
+/// Whether a late attempt has found the lock free on a quorum. Such an attempt sets no key, so
+/// another run can acquire the lock and record its start between two of the replies. Only an
+/// attempt that began after that start can prove that its run has lost the lock.
 bool is_free_too_late(const Vote::View& in) {
   return in.replies.began_late(in.context) && in.replies.free_count() >= in.context.quorum() &&
-         !holder_outlasts_ttl(in);
+         !holder_outlasts_ttl(in) && !in.occurrence.has_new_holder(in.context, in.replies);
 }
 
 /// Why the occurrence cannot start, if the replies prove that.

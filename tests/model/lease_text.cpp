@@ -92,7 +92,7 @@ std::string LeaseText::common(const core::Lease& lease) {
                failing_since, last_refusal, vote_duration, rapid_attempts, ties, skips_backoff,
                lacks_servers, has_seen_outage, recovered_at] = retry;
   const auto& [last_held, confirmed_holder, confirmed_at, first_held_at] = evidence;
-  const auto& [result, has_result, is_exhausted, ignores_server_counts] = occurrence;
+  const auto& [result, has_result, is_exhausted, ignores_server_counts, known_starts] = occurrence;
   const auto& [replies, vote, keys, renewal, release, backoff] = current;
   const auto& [attempt_began, answers] = replies;
   const auto& [raise_targets, records_until, stragglers] = vote;
@@ -113,6 +113,7 @@ std::string LeaseText::common(const core::Lease& lease) {
   RR_ASSERT(!suspending && state != LeaseState::suspended);  // nor is Suspend
   RR_ASSERT(hold_until == TimePoint::past());
   RR_ASSERT(late_at.is_never());  // the simulator covers --max-delay
+  (void)known_starts;             // matter only with it
   // It also covers the outage limit and the fallback. Without them, these members have no effect.
   RR_ASSERT(config.limits.outage.is_none() && fallback_at.is_never());
   (void)std::tie(began_at, outage_deadline, lacks_servers, has_seen_outage, recovered_at, waits);

@@ -53,6 +53,7 @@ Command command_of(const Captured& c) {
     const Words words = split_words(option);
     if (match("ignoring TERM", words, 0)) command.job.exits_on_signal = false;
     if (match("without waiting", words, 0)) command.wait = Duration();
+    if (match("too late", words, 0)) command.late_in = Duration();
     if (match("failing", words, 0)) command.job.status = 1;
     if (match("not executable", words, 0)) command.job.executable = false;
     if (const auto m = match("ttl TIME", words, 0)) command.ttl = m->times[0];
@@ -129,6 +130,11 @@ const std::vector<Statement<void>> kActions = {
     {"HOST is partitioned from NODES",
      [](World& w, const Captured& c) {
        for_links(w, c, [](Link& link) { link.block(Direction::both, TimePoint::never()); });
+     }},
+    {"HOST is partitioned from NODES for TIME",
+     [](World& w, const Captured& c) {
+       const TimePoint until = w.schedule.now() + c.times[0];
+       for_links(w, c, [until](Link& link) { link.block(Direction::both, until); });
      }},
     {"HOST cannot receive from NODES",
      [](World& w, const Captured& c) {

@@ -99,6 +99,36 @@ expect 0 errors
 )");
 }
 
+TEST_CASE("a late run reports the holder if the job starts between the replies of two servers") {
+  for (const std::string attempts : {"1 attempt", "2 attempts"}) {
+    CHECK_SCENARIO(R"(
+nodes 3   ttl 30s   hosts 2
+0s     b is partitioned from node 3 for 100ms
+0s     b runs a job of 1s, once for X, too late, without waiting, )" +
+                   attempts + R"(
+20ms   a runs a job of 1s, once for X, )" +
+                   attempts + R"(
+expect a ends with 0
+expect b ends with held
+expect 0 errors
+)");
+  }
+}
+
+TEST_CASE("a late run does not wait for the key of a dead holder that is left on a minority") {
+  CHECK_SCENARIO(R"(
+nodes 3   ttl 30s   hosts 2
+0s     a runs a job of 60s, once for X, 1 attempt
+1s     a is partitioned from nodes 1,2
+15s    a's runner is killed
+32s    node 3 holds a's key
+32s    b runs a job of 1s, once for X, 1 attempt, too late, without waiting
+expect b ends with exhausted
+expect b ends by 32.1s
+expect b prints an error
+)");
+}
+
 TEST_CASE("a slot whose holder has a longer TTL is refused although another slot expires sooner") {
   const std::string scenario = R"(
 nodes 3   ttl 3s   hosts 3   slots 2
