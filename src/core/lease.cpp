@@ -109,7 +109,13 @@ void Lease::evaluate_vote() {
   state_ = State::holding;
   const OwnKeys& keys = current_.keys;
   current_.renewal.start(context_, keys, current_.replies);
-  context_.effects.emplace_back(Granted{context_.attempt, keys.valid_until(), keys.fence()});
+
+  Granted granted{context_.attempt, keys.valid_until(), keys.fence()};
+  if (const std::optional<PastRun> run = unfinished_run(); run && run->id != reported_run_) {
+    reported_run_ = run->id;
+    granted.unfinished_run = run;
+  }
+  context_.effects.emplace_back(std::move(granted));
 }
 
 // ---- Rolling back

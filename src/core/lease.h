@@ -182,6 +182,7 @@ class Lease {
   bool found_key_missing_ = false;  ///< a release has not found a key that we should have had
   /// When we rejoined a wait queue after the last disconnect from one; never() until we have.
   TimePoint rejoined_at_ = TimePoint::past();
+  std::string reported_run_;  ///< the ID of the last Granted::unfinished_run
 };
 
 }  // namespace redlock::core

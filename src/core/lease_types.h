@@ -126,6 +126,9 @@ struct Granted {
   Attempt attempt;
   TimePoint valid_until;
   FencingToken fence;
+  /// The previous holder, if it has ended without a result. Our run hides it from later ones, so it
+  /// must be reported now. A grant after TryAgain does not name the same run again.
+  std::optional<PastRun> unfinished_run = {};
 };
 /// The end of the lease has changed. It moves backwards only when servers have lost the key.
 struct Extended {

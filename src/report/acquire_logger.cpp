@@ -91,7 +91,7 @@ void AcquireLogger::on(const core::ServerReply& reply, TimePoint) {
 }
 
 void AcquireLogger::on(const core::Granted& granted, TimePoint now) {
-  if (!granted_at_) log_unfinished_run();
+  if (granted.unfinished_run) log_.error(unfinished_text(granted.unfinished_run->origin));
   granted_at_ = now;
   if (config_.lock.outer_lease) log_ignored_options();
   progress_.clear_status_line();
@@ -311,12 +311,6 @@ void AcquireLogger::log_acquired(const core::Granted& granted, TimePoint now) {
   std::string text = fmt::format("{}, attempt {}", occurrence_name(occurrence.id), attempt);
   if (occurrence.max_starts != 0) text += fmt::format(" of {}", occurrence.max_starts);
   log_.info(text);
-}
-
-/// Reports a previous holder without a result. Only the next holder sees it, so it is logged once.
-void AcquireLogger::log_unfinished_run() {
-  if (const std::optional<core::PastRun> run = run_.lease().unfinished_run())
-    log_.error(unfinished_text(run->origin));
 }
 
 /// The lease assumes a key after every retryable error, because an unnecessary release is harmless.

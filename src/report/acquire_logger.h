@@ -53,7 +53,6 @@ class AcquireLogger {
   void warn_about_long_wait();
   void log_ignored_options();
   void log_acquired(const core::Granted& granted, TimePoint now);
-  void log_unfinished_run();
   void log_unavailable(TimePoint now);
   void log_polling_fallback(const core::ServerReply& reply);
   void log_hidden_pause(const core::ServerReply& reply);

@@ -86,7 +86,7 @@ void permute(std::vector<T>& values, const Permutation& order) {
 
 std::string LeaseText::common(const core::Lease& lease) {
   const auto& [state, context, current, retry, evidence, occurrence, ticket, suspending,
-               found_key_missing, rejoined_at] = lease;
+               found_key_missing, rejoined_at, reported_run] = lease;
   const auto& [config, random, now, late_at, attempt, servers, next_request, effects] = context;
   const auto& [waits, delay, began_at, outage_deadline, give_up, fallback_at, retry_by,
                failing_since, last_refusal, vote_duration, rapid_attempts, ties, skips_backoff,
@@ -103,6 +103,7 @@ std::string LeaseText::common(const core::Lease& lease) {
   write_enum(text, state);
   if (state == LeaseState::ended) return text;
   RR_ASSERT(effects.empty());
+  RR_ASSERT(reported_run.empty());  // the history is not modelled
   const bool seen_held = !first_held_at.is_never();
   (void)std::tie(confirmed_at, confirmed_holder);  // select only the reason for giving up
   // These affect only wait queues, without which the end of a backoff is computed only once.

@@ -16,10 +16,9 @@ Mailbox::Mailbox(World& world)
 
 void Mailbox::on_effect(const Host& host, const core::RunEffect& effect) {
   const std::string& id = host.command().occurrence;
-  if (std::holds_alternative<core::Granted>(effect)) {
-    const bool first = std::exchange(granted_run_[host.index], host.run_id()) != host.run_id();
-    if (first && host.run()->lease().unfinished_run())
-      print({Mail::Kind::unfinished, host.index, id});
+  if (const auto* granted = std::get_if<core::Granted>(&effect)) {
+    granted_run_[host.index] = host.run_id();
+    if (granted->unfinished_run) print({Mail::Kind::unfinished, host.index, id});
   } else if (const auto* released = std::get_if<core::Released>(&effect)) {
     if (!released->recorded || released->loss || (!released->free && !released->found_key_missing))
       print({Mail::Kind::failure, host.index, id});

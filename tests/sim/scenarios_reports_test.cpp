@@ -156,4 +156,31 @@ expect 1 error
   }
 }
 
+TEST_CASE("a run that acquires the lock a second time reports a holder that has died in between") {
+  CHECK_SCENARIO(R"(
+nodes 1   ttl 6s   hosts 2
+0s     b runs a job of 1s, slow to start by 2s
+8ms    b's guard is paused
+1s     a runs a job of 9s
+3s     b's guard resumes
+4s     a's job runs
+4s     a's runner is killed
+expect b ends with 0
+expect b prints an error
+)");
+}
+
+TEST_CASE("a run that acquires the lock a second time does not report the same dead holder again") {
+  CHECK_SCENARIO(R"(
+nodes 1   ttl 6s   hosts 2
+0s      a runs a job of 9s
+1s      a's runner is killed
+10s     b runs a job of 1s, slow to start by 2s
+10.008s b's guard is paused
+13s     b's guard resumes
+expect b's job begins after 13s
+expect 1 error
+)");
+}
+
 }  // namespace redlock::sim
