@@ -356,6 +356,7 @@ void Lease::finish_releasing() {
 void Lease::on(const ServerLink& link) {
   if (!link.up && state_of(link.server).in_queue()) rejoined_at_ = TimePoint::never();
   context_.set_link(link);
+  retry_.add_lookup_time(link.lookup_time);
   if (link.up) return;
 
   const std::size_t server = link.server.get();

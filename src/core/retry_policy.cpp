@@ -16,8 +16,8 @@ constexpr Duration kMaxOutageBackoff = Duration::seconds(5);
 /// After an outage, the other runs have made their next attempt, or repeated their release, within
 /// this time. Timing::connect_limit() is by default no longer than that backoff.
 constexpr Duration kRecoveryTime = kMaxOutageBackoff + Duration::seconds(1);
-/// An attempt that takes this long has waited out an outage even if it gets its replies, as when
-/// TCP has retransmitted its packets. It is the longest default node timeout.
+/// An attempt that waits this long for its servers has seen an outage even if it gets its replies,
+/// as when TCP has retransmitted its packets. It is the longest default node timeout.
 constexpr Duration kMinSilentOutage = Duration::seconds(2);
 /// After kMaxRapidAttempts that each begin within kRapidAttemptInterval of the previous one, a
 /// backoff is mandatory. Otherwise a lock that is falsely reported free would cause a busy loop.
@@ -70,6 +70,7 @@ TimePoint RetryPolicy::backoff_limit() const {
 
 void RetryPolicy::count_attempt(Duration interval) {
   rapid_attempts_ = interval < kRapidAttemptInterval ? rapid_attempts_ + 1 : 0;
+  lookup_time_ = Duration();
 }
 
 bool RetryPolicy::is_throttled() const {
@@ -95,7 +96,7 @@ void RetryPolicy::on_failure(const LeaseContext& context, const FailedAttempt& f
   lacks_servers_ =
       !failure.had_quorum && (refusal_ == Refusal::unavailable || refusal_ == Refusal::unconfirmed);
   const bool is_outage = waits_for_servers(now);
-  if (is_outage || vote_duration_ >= kMinSilentOutage) has_seen_outage_ = true;
+  if (is_outage || vote_duration_ - lookup_time_ >= kMinSilentOutage) has_seen_outage_ = true;
   recovered_at_ = is_outage ? TimePoint::never() : std::min(recovered_at_, now);
 
   if (breaks_tie(context, evidence)) {

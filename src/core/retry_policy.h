@@ -38,8 +38,10 @@ class RetryPolicy {
 
   /// Starts the WaitLimits. A later call restarts only WaitLimits::answer.
   void start(const LeaseContext& context);
-  /// Counts an attempt that begins `interval` after the previous one, for is_throttled().
+  /// Records that an attempt begins, `interval` after the previous one.
   void count_attempt(Duration interval);
+  /// Records that the attempt has spent `time` on lookups, which is no sign of an outage.
+  void add_lookup_time(Duration time) { lookup_time_ = lookup_time_ + time; }
   /// Records a failure, before its rollback.
   void on_failure(const LeaseContext& context, const FailedAttempt& failure,
                   const AttemptReplies& replies, const OwnKeys& keys,
@@ -90,6 +92,7 @@ class RetryPolicy {
   TimePoint failing_since_ = TimePoint::never();
   Refusal refusal_ = Refusal::unavailable;
   Duration vote_duration_;
+  Duration lookup_time_;        ///< of the current attempt
   int rapid_attempts_ = 0;      ///< consecutive attempts, each begun right after the previous one
   int ties_ = 0;                ///< split votes for which breaks_tie() was true
   bool skips_backoff_ = false;  ///< the next attempt begins right after the rollback

@@ -212,6 +212,7 @@ void SharedLookup<T>::finish(const Result<T>& result) {
     last_ = result.value();
     const TimePoint now = os::EventLoop::now();
     const Duration elapsed = now - started_at_;
+    elapsed_ = elapsed_ + elapsed;
     reusable_until_ = elapsed < kSlowLookup ? now : now + std::max(elapsed * 2, kMinReuse);
   }
 
@@ -238,6 +239,12 @@ SharedLookup<std::vector<Address>>& LookupCache::addresses(const Endpoint& endpo
   const Error timed_out{.message = dns_timeout_text(endpoint.host), .transient = true};
   return addresses_.try_emplace(endpoint.display(), loop_, start, timeout_, timed_out)
       .first->second;
+}
+
+Duration LookupCache::take_elapsed() {
+  Duration sum = password_.take_elapsed();
+  for (auto& [name, lookup] : addresses_) sum = sum + lookup.take_elapsed();
+  return sum;
 }
 
 std::string dns_timeout_text(const std::string& host) {

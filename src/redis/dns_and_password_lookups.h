@@ -10,6 +10,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/result.h"
@@ -83,6 +84,8 @@ class SharedLookup {
   const std::optional<T>& last() const { return last_; }
   /// Whether last() should be used instead of a new lookup, because its lookup was slow and recent.
   bool is_reusable() const { return os::EventLoop::now() < reusable_until_; }
+  /// The total duration of the lookups that have succeeded since the last call.
+  Duration take_elapsed() { return std::exchange(elapsed_, Duration()); }
 
  private:
   void finish(const Result<T>& result);
@@ -92,6 +95,7 @@ class SharedLookup {
   os::Alarm alarm_;
   std::unique_ptr<Lookups::Lookup> running_;
   TimePoint started_at_;
+  Duration elapsed_;
   std::vector<std::weak_ptr<Done>> subscribers_;
   std::optional<T> last_;
   TimePoint reusable_until_ = TimePoint::past();
@@ -107,6 +111,8 @@ class LookupCache {
   /// addresses() and password() return references that stay valid for the life of the cache.
   SharedLookup<std::vector<Address>>& addresses(const Endpoint& endpoint);
   SharedLookup<std::string>& password() { return password_; }
+  /// The sum of SharedLookup::take_elapsed(). Concurrent lookups each count in full.
+  Duration take_elapsed();
 
  private:
   os::EventLoop& loop_;

@@ -170,7 +170,8 @@ void Runtime::add_client(ServerIndex server, const redis::Url& url) {
             const bool up = link != client::LeaseClient::Link::down;
             const bool suspect =
                 link == client::LeaseClient::Link::suspect || (up && may_be_duplicate(server));
-            server_events_.emplace_back(core::ServerLink{server, up, suspect});
+            server_events_.emplace_back(
+                core::ServerLink{server, up, suspect, lookup_cache_.take_elapsed()});
           },
       .notification =
           [this, server](const client::LeaseClient::Notification& notification) {

@@ -89,8 +89,8 @@ std::string LeaseText::common(const core::Lease& lease) {
                found_key_missing, rejoined_at, reported_run] = lease;
   const auto& [config, random, now, late_at, attempt, servers, next_request, effects] = context;
   const auto& [waits, delay, began_at, outage_deadline, give_up, fallback_at, retry_by,
-               failing_since, last_refusal, vote_duration, rapid_attempts, ties, skips_backoff,
-               lacks_servers, has_seen_outage, recovered_at] = retry;
+               failing_since, last_refusal, vote_duration, lookup_time, rapid_attempts, ties,
+               skips_backoff, lacks_servers, has_seen_outage, recovered_at] = retry;
   const auto& [last_held, confirmed_holder, confirmed_at, first_held_at] = evidence;
   const auto& [result, has_result, is_exhausted, ignores_server_counts, known_starts] = occurrence;
   const auto& [replies, vote, keys, renewal, release, backoff] = current;
@@ -117,7 +117,8 @@ std::string LeaseText::common(const core::Lease& lease) {
   (void)known_starts;             // matter only with it
   // It also covers the outage limit and the fallback. Without them, these members have no effect.
   RR_ASSERT(config.limits.outage.is_none() && fallback_at.is_never());
-  (void)std::tie(began_at, outage_deadline, lacks_servers, has_seen_outage, recovered_at, waits);
+  (void)std::tie(began_at, outage_deadline, lacks_servers, has_seen_outage, recovered_at, waits,
+                 lookup_time);
   if (config.once) {
     // Only these runs have an ID, and therefore break ties.
     if (state != LeaseState::releasing) write(text, static_cast<std::uint64_t>(ties));

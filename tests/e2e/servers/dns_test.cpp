@@ -182,5 +182,28 @@ TEST_CASE("the job runs with any TTL when the first of two name servers is down"
   }
 }
 
+TEST_CASE("a slow name server is not an outage, so a held lock is not retried") {
+  SKIP_UNLESS(is_privileged());
+  const NameServer slow(NameServer::kFirst);
+  const HostsFile names;
+  RedisServer server;
+  Run holder = redlock(server, {"--ttl", "5m", "job", "sleep", "300"}).start();
+  holder.run_until([&] { return server.exists(kJobKey); });
+
+  server.reset_counters();
+  Run run =
+      redlock({"-r", url(server), "--once-for", "x", "--connect-timeout", "1m", "job", "true"})
+          .under(names.wrapper())
+          .start();
+  sleep_for(milliseconds(2'500));
+  REQUIRE(wait_until([&] {
+    slow.reply();
+    return run.ended();
+  }));
+  CHECK_EXIT(run.wait(), exit_with(75));
+  // One attempt, and the notice of the skipped occurrence.
+  CHECK(server.script_calls() == 2);
+}
+
 }  // namespace
 }  // namespace redlock::test
