@@ -169,7 +169,7 @@ void Checks::check_confirmations(const Host& host, std::size_t server, TimePoint
 /// Runs about a second after the exit, when requests to slow servers have arrived. Skips links with
 /// a fault since one second before the exit: the release may be lost or overtake an earlier
 /// request, and the TTL then removes the key. Also skips a runner that was paused until its release
-/// timeout.
+/// timeout, and a key that a snapshot has revived; see "Data loss" in redlock-run-limits(7).
 void Checks::check_leaked_keys(const Host& host) {
   const TimePoint since = world_.schedule.now() - Duration::seconds(1);
   if (host.runner.resumed_at() >= since) return;
@@ -177,8 +177,8 @@ void Checks::check_leaked_keys(const Host& host) {
     for (const auto& link : host.links) {
       for (std::uint32_t slot = 0; slot < world_.plan.slots; ++slot) {
         const Key* const key = world_.servers[link->server()]->key(slot);
-        if (key == nullptr || key->run != run || key->finished || link->unusable_until() >= since)
-          continue;
+        if (key == nullptr || key->run != run || key->finished || key->revived) continue;
+        if (link->unusable_until() >= since) continue;
         violate(Check::leaked_key, "run " + std::to_string(run) + " leaked its key on node " +
                                        std::to_string(link->server() + 1));
       }

@@ -235,4 +235,20 @@ expect b ends with 0
 }
 
 }  // namespace
+TEST_CASE("a released key that a snapshot revives stops the job, and stays until it expires") {
+  CHECK_SCENARIO(R"(
+nodes 1   ttl 30s   hosts 1
+0s     a runs a job of 60s, ignoring TERM, slow to start by 2s
+8ms    a's guard is paused
+12s    node 1 saves
+14s    a's guard resumes
+17s    a's job runs
+17s    node 1 restarts from the snapshot
+35s    node 1 holds a's key
+41s    node 1 holds no key
+expect a ends with lost
+expect a ends by 30s
+)");
+}
+
 }  // namespace redlock::sim

@@ -405,11 +405,24 @@ void Server::crash(Memory memory) {
   if (memory != Memory::kept) {
     world_.checks.on_data_loss(*this);
     end_pause();
-    data_ = memory == Memory::stale ? snapshot_ : State{};
   }
+  if (memory == Memory::lost) data_ = State{};
+  if (memory == Memory::stale) load_snapshot();
   subscribers_.clear();
   occurrence_subscribers_.clear();
   world_.for_links_of(index, [](Link& link) { link.server_crashed(); });
+}
+
+void Server::load_snapshot() {
+  State restored = snapshot_;
+  for (std::uint32_t slot = 0; slot < kMaxSlots; ++slot) {
+    const std::optional<Key>& current = data_.slots[slot].key;
+    std::optional<Key>& old = restored.slots[slot].key;
+    if (!old) continue;
+    old->revived = !current || current->revived || current->run != old->run ||
+                   current->attempt != old->attempt;
+  }
+  data_ = std::move(restored);
 }
 
 void Server::start() {

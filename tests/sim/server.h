@@ -43,6 +43,7 @@ struct Key {
   TimePoint expires;      ///< on the server's clock
   TimePoint sent;         ///< true send time of the last request that set or renewed the key
   bool finished = false;  ///< the job has ended and the lock is retained
+  bool revived = false;   ///< a snapshot has restored the key after it was deleted or replaced
 };
 
 /// Key::run for a client other than redlock-run.
@@ -141,6 +142,7 @@ class Server {
   core::Outcome acquire(const Message& message, bool finished = false);
   core::Outcome acquire_once(const Message& message);
   void record_start(const Message& message);
+  void load_snapshot();
   void notify_occurrence(const std::string& id);
   core::Outcome renew(const Message& message);
   core::Outcome release(const Message& message);
