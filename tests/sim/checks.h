@@ -98,6 +98,7 @@ class Checks {
     TimePoint confirmed = TimePoint::past();  ///< send time of the last successful renewal
     core::Attempt carried;                    ///< the last attempt whose key was set
     core::Attempt acknowledged;               ///< `carried` when the last grant reached the run
+    std::string holder;                       ///< the token in the last reply that named one
     std::vector<core::Request> pending;       ///< requests awaiting a reply
     std::deque<TimePoint> request_times;      ///< renewals and heals within the last TTL
     std::deque<TimePoint> waiting_times;      ///< requests before the grant, within the last second
@@ -111,7 +112,7 @@ class Checks {
     bool saw_low_uptime = false;
     /// The other runs whose starts of its occurrence a server has reported.
     std::set<std::string> other_starts;
-    /// When a connection was first and last refused.
+    /// When a server first and last refused the connection, or showed the same key again.
     TimePoint first_refused = TimePoint::never();
     TimePoint last_refused = TimePoint::past();
     core::Attempt job_attempt;         ///< the attempt whose job has begun
@@ -147,7 +148,7 @@ class Checks {
   // checks_liveness.cpp
   bool others_contend(const Host& host) const;
   void join_contest(const Host& host);
-  void record_rejection(const Host& host, const core::Outcome& outcome);
+  void record_rejection(const Host& host, std::size_t server, const core::Outcome& outcome);
   void leave_contest(const Host& host, const core::Verdict& verdict);
   void check_missed_run(const Host& host);
 

@@ -75,7 +75,7 @@ void Checks::check_validity(const Host& host) {
 
 void Checks::on_reply(const Host& host, const core::ServerReply& reply) {
   const std::size_t server = host.links[reply.server.get()]->server();
-  record_rejection(host, reply.outcome);
+  record_rejection(host, server, reply.outcome);
   occurrences.on_reply(host, reply.outcome);
   switch (reply.outcome.reply_code) {
     case core::ReplyCode::gone:

@@ -1,5 +1,6 @@
 // Checks that the job does run, as redlock-run-limits(7) guarantees under LIVENESS.
 #include <algorithm>
+#include <utility>
 
 #include "core/deadlines.h"
 #include "sim/checks.h"
@@ -9,7 +10,8 @@
 namespace redlock::sim {
 namespace {
 
-/// Connections refused for longer than this (1 s minus clock drift) are a permanent failure.
+/// A run may give up if refused connections, or a key that does not change, have blocked it for
+/// longer than this: 1 s minus clock drift. See "Unavailable servers" in redlock-run(1).
 constexpr Duration kMaxRefusal = Duration::milliseconds(950);
 /// The part of the connect timeout needed to reconnect and reach a quorum.
 constexpr Duration kTimeToVote = Duration::seconds(3);
@@ -27,17 +29,22 @@ void Checks::join_contest(const Host& host) {
   ++contest_.started;
 }
 
-void Checks::record_rejection(const Host& host, const core::Outcome& outcome) {
+void Checks::record_rejection(const Host& host, std::size_t server, const core::Outcome& outcome) {
   RunState& run = state_of(host);
   if (outcome.reply_code == core::ReplyCode::below_min_uptime) run.saw_low_uptime = true;
   for (const core::Start& start : outcome.starts.value_or(core::Starts())) {
     if (start.counts() && start.run != run_name(host.run_id())) run.other_starts.insert(start.run);
   }
-  if (outcome.reply_code == core::ReplyCode::unknown && !outcome.transient) {
+
+  const bool is_held = outcome.reply_code == core::ReplyCode::held;
+  const std::string& token = outcome.holder.token;
+  const bool has_same_key = is_held && std::exchange(run.servers[server].holder, token) == token;
+  if (has_same_key || (outcome.reply_code == core::ReplyCode::unknown && !outcome.transient)) {
     run.last_refused = world_.schedule.now();
     run.first_refused = std::min(run.first_refused, run.last_refused);
   }
-  if (outcome.reply_code != core::ReplyCode::held) return;
+
+  if (!is_held) return;
   const std::string& holder = outcome.holder.id;
   if (!holder.starts_with("run(") || std::stoull(holder.substr(4)) < contest_.first_run) {
     contest_.lock_was_free = false;
@@ -55,7 +62,9 @@ void Checks::leave_contest(const Host& host, const core::Verdict& verdict) {
 /// Evaluated when the connect timeout expires, because the host may have given up too early.
 void Checks::check_missed_run(const Host& host) {
   const RunState& run = state_of(host);
-  const bool definite = run.saw_low_uptime || run.first_refused + kMaxRefusal < run.last_refused;
+  const bool is_still_refused = run.first_refused + kMaxRefusal < world_.schedule.now() &&
+                                run.last_refused >= host.attempt_began();
+  const bool definite = run.saw_low_uptime || is_still_refused;
   // A run that was granted the lock has failed to start its job in time.
   if (definite || run.granted || host.was_paused() || host.command().wait > Duration()) return;
   const TimePoint deadline = host.began() + world_.plan.timing.connect_timeout;

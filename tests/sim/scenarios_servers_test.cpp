@@ -251,4 +251,21 @@ expect a ends by 30s
 )");
 }
 
+TEST_CASE("a run gives up after 1s if one server has a stale key and another is silent") {
+  const std::string scenario = R"(
+nodes 3   ttl 3s   hosts 2
+0s     b is partitioned from node 3 for 5s
+0s     a is partitioned from nodes 1,3
+0s     a runs a job of 1s
+20ms   b runs a job of 1s, without waiting
+30ms   a's runner is killed
+expect b ends with no quorum
+expect b ends after 1s
+expect b ends by 2s
+expect b prints an error
+)";
+  CHECK_SCENARIO(scenario);
+  CHECK(run_scenario(scenario, {.gives_up_early = true}).starts_with("missed run"));
+}
+
 }  // namespace redlock::sim
