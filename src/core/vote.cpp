@@ -185,7 +185,8 @@ Retry retry_for_errors(const Vote::View& in) {
           context.config.timing.strict_node_timeout && server.report().overdue && server.is_up();
       if (!timed_out) ++expected;
     } else if (code == ReplyCode::granted || code == ReplyCode::held ||
-               code == ReplyCode::finished) {
+               code == ReplyCode::finished || lacks_our_key(code)) {
+      // The last case is a key that was granted, but has expired or been deleted during the vote.
       ++expected;
     } else if (code == ReplyCode::failed || code == ReplyCode::unknown) {
       // After a lost reply the server may have our key, which makes other hosts skip the job.

@@ -268,4 +268,14 @@ expect b prints an error
   CHECK(run_scenario(scenario, {.gives_up_early = true}).starts_with("missed run"));
 }
 
+TEST_CASE("a run tries again if one key expires while the vote waits for another server") {
+  CHECK_SCENARIO(R"(
+nodes 2   ttl 500ms   hosts 1
+0s     a is partitioned from node 2 for 600ms
+0s     a runs a job of 1s, once for X, without waiting
+expect a ends with 0
+expect 0 errors
+)");
+}
+
 }  // namespace redlock::sim
