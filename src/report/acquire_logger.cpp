@@ -78,7 +78,14 @@ void AcquireLogger::on(const core::Begin&, TimePoint now) {
 }
 
 void AcquireLogger::on(const core::Send& send, TimePoint) {
-  if (send.request.kind == core::RequestKind::acquire) pending_acquire_ = send.request.id;
+  if (send.request.kind != core::RequestKind::acquire) return;
+  pending_acquire_ = send.request.id;
+  is_acquire_written_ = is_connected_;
+}
+
+void AcquireLogger::on(const core::ServerLink& link, TimePoint) {
+  is_connected_ = link.up;
+  if (link.up) is_acquire_written_ = true;
 }
 
 void AcquireLogger::on(const core::ServerReply& reply, TimePoint) {
@@ -87,7 +94,7 @@ void AcquireLogger::on(const core::ServerReply& reply, TimePoint) {
 
   if (pending_acquire_ != reply.request) return;
   pending_acquire_.reset();
-  if (is_connected_ && may_follow_write(reply.outcome)) may_have_set_key_ = true;
+  if (is_acquire_written_ && may_follow_write(reply.outcome)) may_have_set_key_ = true;
 }
 
 void AcquireLogger::on(const core::Granted& granted, TimePoint now) {
@@ -318,7 +325,7 @@ void AcquireLogger::log_acquired(const core::Granted& granted, TimePoint now) {
 bool AcquireLogger::may_have_left_lock() const {
   if (servers_.size() != 1 || config_.lock.outer_lease) return false;
 
-  const bool awaits_reply = pending_acquire_ && is_connected_;
+  const bool awaits_reply = pending_acquire_ && is_acquire_written_;
   return run_.lease().may_have_key(ServerIndex(0)) && (may_have_set_key_ || awaits_reply);
 }
 

@@ -25,7 +25,7 @@ class AcquireLogger {
   void on(const core::Begin&, TimePoint now);
   void on(const core::Tick&, TimePoint now) { stall_.on_timer(now); }
   void on(const core::Send& send, TimePoint);
-  void on(const core::ServerLink& link, TimePoint) { is_connected_ = link.up; }
+  void on(const core::ServerLink& link, TimePoint);
   void on(const core::ServerReply& reply, TimePoint);
   void on(const core::Granted& granted, TimePoint now);
   void on(const core::StartDeclined&, TimePoint);
@@ -75,6 +75,7 @@ class AcquireLogger {
   // For may_have_left_lock(), and meaningful only with one server.
   bool is_connected_ = false;
   std::optional<core::RequestId> pending_acquire_;
+  bool is_acquire_written_ = false;  ///< `pending_acquire_` has reached a connection
   bool may_have_set_key_ = false;
 };
 

@@ -77,6 +77,17 @@ TEST_CASE("a request that the server has rejected is not said to have left a loc
   }
 }
 
+TEST_CASE("a request may have left a lock if the connection is lost before its reply") {
+  RedisServer server;
+  server.command({"CLIENT", "PAUSE", "60000", "WRITE"});
+  Run run = redlock(server, {"-q", "job", "true"}).start();
+  run.run_until([&] { return server.info("clients", "blocked_clients") != "0"; });
+
+  server.kill9();
+  CHECK_EXIT(run.wait(), exit_with(69));
+  CHECK_MESSAGE(contains(run.err(), "may have left a lock"), run.err());
+}
+
 TEST_CASE("a request may have left a lock although the server rejects all later ones") {
   RedisServer server;
   std::atomic<bool> has_written = false;
