@@ -101,7 +101,7 @@ class ServerChecks {
 
     for (const auto& [command, error] : facts_.failures) check(command, error);
     if (facts_.failures.contains("eval")) return;
-    for (const Denial& denial : facts_.denials) check("eval", denial.error);
+    for (const auto& [access, error] : facts_.denials) check("eval", error);
   }
 
   void check_role() {
@@ -372,16 +372,10 @@ std::string ServerFacts::error_of(const std::string& command) const {
   return failure == failures.end() ? "" : failure->second;
 }
 
-std::string ServerFacts::error_of(Access access) const {
-  const auto denial = std::ranges::find_if(
-      denials, [access](const Denial& one) { return one.access == access && one.replica.empty(); });
-  return denial == denials.end() ? "" : denial->error;
-}
-
 std::vector<std::string> ServerFacts::key_errors() const {
   std::vector<std::string> errors;
-  for (const Denial& one : denials) {
-    if (one.replica.empty() && one.access != Access::other_lock) errors.push_back(one.error);
+  for (const auto& [access, error] : denials) {
+    if (access != Access::other_lock) errors.push_back(error);
   }
   return errors;
 }

@@ -23,14 +23,6 @@ using report::Severity;
 /// other lock, or SCAN.
 enum class Access { lock, history, record, pause, archive, remind, other_lock, scan };
 
-struct Denial {
-  Access access;
-  /// The server's error, which need not come from the ACL.
-  std::string error;
-  /// Empty for the master.
-  std::string replica = {};
-};
-
 struct ServerFacts {
   /// The configured URL through which the server was reached.
   redis::Url url;
@@ -46,7 +38,8 @@ struct ServerFacts {
   std::optional<bool> has_other_keys;
   /// The error for each tested command that failed, by its name in an ACL, such as `config|get`.
   std::map<std::string, std::string> failures;
-  std::vector<Denial> denials;
+  /// The error for a script with each kind of key, which need not come from the ACL, or "".
+  std::map<Access, std::string> denials;
   /// Why a listing could not find all keys, even if SCAN works.
   std::optional<redis::Failure> listing_failure;
   /// The replies are not those of a Redis server.
@@ -61,6 +54,8 @@ struct ServerFacts {
   std::vector<std::pair<std::string, redis::Failure>> unusable_replicas;
   /// The replicas that are not known to be unusable, but could not be checked fully, and why.
   std::vector<std::pair<std::string, std::string>> unchecked_replicas;
+  /// The optional permissions that usable replicas deny.
+  std::vector<std::pair<std::string, Access>> replica_denials;
   std::vector<Duration> round_trips;
   /// The certificates of the connections to the server and to its replicas.
   redis::Certificates certificates;
@@ -69,7 +64,7 @@ struct ServerFacts {
   bool has_replicas() const { return info.number("connected_slaves") > 0; }
   /// The server's error for the tested `command`; empty if it has succeeded.
   std::string error_of(const std::string& command) const;
-  std::string error_of(Access access) const;
+  std::string error_of(Access key) const { return denials.contains(key) ? denials.at(key) : ""; }
   /// The server's errors for the keys of the scratch lock and of --remind.
   std::vector<std::string> key_errors() const;
 };

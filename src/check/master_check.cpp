@@ -86,9 +86,7 @@ MasterCheck::MasterCheck(const config::Config& config, LockKey scratch_key, std:
   probe_keys(Access::history, declare_keys(store::HistoryKey::standard));
   send(declare_keys(store::HistoryKey::tagged), [this](const Reply& reply) {
     // A run falls back to this key, so its result replaces the previous one.
-    if (!redis::is_cross_slot(facts.error_of(Access::history))) return;
-    facts.denials.pop_back();
-    on_keys(Access::history, reply);
+    if (redis::is_cross_slot(facts.error_of(Access::history))) on_keys(Access::history, reply);
   });
   probe_keys(Access::record, declare_key(key, store::occurrence_key(key)));
   probe_keys(Access::pause, declare_key(key, store::pause_key(key)));
@@ -169,7 +167,7 @@ redis::Command MasterCheck::declare_keys(store::HistoryKey history) const {
 }
 
 void MasterCheck::on_keys(Access access, const Reply& reply) {
-  if (!reply.text.empty()) facts.denials.push_back({access, reply.text});
+  facts.denials[access] = reply.text;
   // The other lock is in another hash slot.
   if (access != Access::other_lock && is_migrating(reply)) migrating = true;
 }

@@ -97,8 +97,8 @@ class PermissionChecks {
 
     const bool has_required = facts_.tried && check_required();
     const bool has_optional = check_optional();
-    const bool replicas_have_optional = check_replica_denials();
-    if (has_required && has_optional && replicas_have_optional) report_sufficient();
+    check_replica_denials();
+    if (has_required && has_optional && facts_.replica_denials.empty()) report_sufficient();
     if (!facts_.failures.contains("eval")) check_keys();
     return std::move(findings_);
   }
@@ -236,22 +236,18 @@ class PermissionChecks {
     return succeeded;
   }
 
-  /// Warns of the optional permissions that a replica denies. Returns whether there are none.
-  bool check_replica_denials() {
-    const std::size_t before = findings_.size();
-    for (const Denial& denial : facts_.denials) {
-      const bool is_scan = denial.access == Access::scan;
-      if (denial.replica.empty() || (is_scan && facts_.failures.contains("scan"))) continue;
-
+  /// Warns of the optional permissions that a replica denies.
+  void check_replica_denials() {
+    for (const auto& [replica, access] : facts_.replica_denials) {
+      const bool is_scan = access == Access::scan;
       // The rule is not for the other nodes, which reject a pattern if the user has `~*` there.
       const std::string rule = is_scan ? "+scan" : "~" + store::pause_key(locks_);
       add(Severity::warning, is_scan ? "rights" : "pause",
-          fmt::format("replica {} denies {}: after a failover to it, {}; to allow it, {}",
-                      denial.replica, is_scan ? "SCAN" : "access to the pause key",
+          fmt::format("replica {} denies {}: after a failover to it, {}; to allow it, {}", replica,
+                      is_scan ? "SCAN" : "access to the pause key",
                       is_scan ? kEffectWithoutScan : kEffectWithoutPause,
                       acl_remedy(rule, "that replica")));
     }
-    return findings_.size() == before;
   }
 
   void report_sufficient() {

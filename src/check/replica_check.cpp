@@ -1,7 +1,6 @@
 #include "check/replica_check.h"
 
 #include <algorithm>
-#include <iterator>
 #include <string>
 
 #include "check/scratch_keys.h"
@@ -42,8 +41,7 @@ class ReplicaCheck : public client::Pipeline {
 
     send(declare_key(key, store::pause_key(key)), [this](const Reply& reply) {
       note_request_error(reply);
-      if (redis::is_key_denied(reply.text))
-        optional_denials.push_back({Access::pause, reply.text, endpoint.display()});
+      if (redis::is_key_denied(reply.text)) optional_denials.push_back(Access::pause);
     });
 
     send(declare_key(key, store::occurrence_key(key)), [this, needs_record](const Reply& reply) {
@@ -52,15 +50,14 @@ class ReplicaCheck : public client::Pipeline {
       send({"TIME"}, [this](const Reply& time) { on_time(time); });
       send({"SCAN", "0", "COUNT", "1"}, [this](const Reply& scan) {
         note_request_error(scan);
-        if (redis::is_denied_by_acl(scan.text))
-          optional_denials.push_back({Access::scan, scan.text, endpoint.display()});
+        if (redis::is_denied_by_acl(scan.text)) optional_denials.push_back(Access::scan);
       });
     });
   }
 
   std::optional<Duration> ahead;
   std::optional<redis::Failure> denial;
-  std::vector<Denial> optional_denials;
+  std::vector<Access> optional_denials;
   std::string request_error;
   std::string clock_error;
 
@@ -129,8 +126,10 @@ void check_replicas(const config::Config& config, client::BatchClient& client, M
       facts.unchecked_replicas.emplace_back(replica.server, replica.clock_error);
     }
 
-    if (!replica.denial)
-      std::ranges::copy(replica.optional_denials, std::back_inserter(facts.denials));
+    for (const Access access : replica.optional_denials) {
+      if (replica.denial || (access == Access::scan && facts.failures.contains("scan"))) continue;
+      facts.replica_denials.emplace_back(replica.server, access);
+    }
     if (replica.ahead && facts.ahead)
       facts.replica_offsets.emplace_back(replica.server, *replica.ahead - *facts.ahead);
     add_certificates(facts.certificates, replica);
