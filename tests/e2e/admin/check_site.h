@@ -73,7 +73,7 @@ class Site {
   /// A server that accepts TLS, and a configuration with its CA and a client certificate.
   void add_tls_server(const std::string& client_authentication) {
     const Certificates& files = certificates();
-    const std::uint16_t port = ReservedPort().number();
+    const std::uint16_t port = tls_ports_.emplace_back().number();
     add_server({files.server_arguments(port, "server", client_authentication)}, false);
     configure("redis = rediss://127.0.0.1:" + std::to_string(port));
     configure("cacert = " + files.ca_certificate());
@@ -237,6 +237,7 @@ class Site {
   TempDir directory_;
   std::string configuration_;
   std::optional<Certificates> certificates_;
+  std::list<ReservedPort> tls_ports_;
   std::list<RedisServer> servers_;
   std::optional<SentinelGroup> sentinels_;
   std::optional<Cluster> cluster_;
