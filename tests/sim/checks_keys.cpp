@@ -178,7 +178,7 @@ void Checks::check_leaked_keys(const Host& host) {
       for (std::uint32_t slot = 0; slot < world_.plan.slots; ++slot) {
         const Key* const key = world_.servers[link->server()]->key(slot);
         if (key == nullptr || key->run != run || key->finished || key->revived) continue;
-        if (link->unusable_until() >= since) continue;
+        if (link->last_fault() >= since) continue;
         violate(Check::leaked_key, "run " + std::to_string(run) + " leaked its key on node " +
                                        std::to_string(link->server() + 1));
       }

@@ -55,8 +55,7 @@ void Link::try_connect(std::uint64_t number) {
   const TimePoint free = std::max(requests_blocked_until_, replies_blocked_until_);
   if (free > world_.schedule.now()) {
     if (connect_by_ <= world_.schedule.now()) return disconnect();
-    connect_resumes_at_ = std::min(free, connect_by_);
-    world_.schedule.at(connect_resumes_at_, [this, number] { try_connect(number); });
+    world_.schedule.at(std::min(free, connect_by_), [this, number] { try_connect(number); });
     return;
   }
   if (!server_.running()) return disconnect(true);
@@ -241,11 +240,14 @@ void Link::block(Direction direction, TimePoint until) {
 }
 
 void Link::heal() {
-  last_fault_ = std::max(
-      last_fault_,
-      std::min(std::max(requests_blocked_until_, replies_blocked_until_), world_.schedule.now()));
+  const TimePoint now = world_.schedule.now();
+  const TimePoint blocked_until = std::max(requests_blocked_until_, replies_blocked_until_);
+  last_fault_ = std::max(last_fault_, std::min(blocked_until, now));
   requests_blocked_until_ = replies_blocked_until_ = TimePoint::past();
   world_.record(host_.index, "can reach node %n again", server_.index);
+
+  // TCP retransmits the SYN of a blocked connection attempt.
+  if (blocked_until > now) try_connect(number_);
   pump();
 }
 

@@ -3,7 +3,6 @@
 // still be executed; its reply is lost.
 #pragma once
 
-#include <algorithm>
 #include <cstdint>
 #include <deque>
 #include <map>
@@ -46,8 +45,6 @@ class Link {
   std::size_t server() const { return server_.index; }
   /// The end of the last fault on this link or its server; in the future during a fault.
   TimePoint last_fault() const;
-  /// Also covers a blocked connection attempt, which heal() does not resume early.
-  TimePoint unusable_until() const { return std::max(last_fault(), connect_resumes_at_); }
 
  private:
   struct Reply {
@@ -95,7 +92,6 @@ class Link {
   std::uint64_t number_ = 0;  ///< identifies the current connection or connection attempt
   Duration timeout_;
   TimePoint connect_by_;
-  TimePoint connect_resumes_at_ = TimePoint::past();
   bool up_ = false;
   bool connecting_ = false;
   bool watching_ = false;

@@ -81,7 +81,7 @@ bool OccurrenceChecks::is_responsive(const Host& host, std::size_t server) const
       host.began() + (wait > Duration() ? wait : plan.timing.connect_timeout);
   return plan.slow_one_in == 0 && latency < timeout && !host.was_paused() &&
          host.attempt_began() + timeout * 2 < deadline &&
-         host.links[server]->unusable_until() < host.attempt_began() - timeout;
+         host.links[server]->last_fault() < host.attempt_began() - timeout;
 }
 
 template <class Predicate>
@@ -207,7 +207,7 @@ void OccurrenceChecks::check_cancelled(const Host& host) {
     for (const auto& link : host.links) {
       const core::Starts starts = world_.servers[link->server()]->record().starts_of(id);
       const auto own = std::ranges::find(starts, run, &core::Start::run);
-      if (own == starts.end() || !own->counts() || link->unusable_until() >= since) continue;
+      if (own == starts.end() || !own->counts() || link->last_fault() >= since) continue;
       // A reader that has found a success stores that instead of its cancellation.
       if (core::find_success(starts) != nullptr) continue;
       world_.checks.violate(Check::false_start,

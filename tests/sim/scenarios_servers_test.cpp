@@ -278,4 +278,18 @@ expect 0 errors
 )");
 }
 
+TEST_CASE("a partition that ends during the last connection attempt does not cost the run") {
+  const std::string scenario = R"(
+nodes 1   ttl 30s   hosts 1
+0s     node 1 goes down
+0s     a runs a job of 1s, without waiting
+0.6s   a is partitioned from node 1
+1s     node 1 comes up
+11.9s  a reaches node 1 again
+expect a ends with 0
+)";
+  CHECK_SCENARIO(scenario);
+  CHECK(run_scenario(scenario, {.gives_up_early = true}).starts_with("missed run"));
+}
+
 }  // namespace redlock::sim
