@@ -25,15 +25,14 @@ TEST_CASE("a password command may take longer than the TTL, and runs once for al
 
 TEST_CASE("a slow password command is not an outage, so a held lock is not retried") {
   RedisServer server({.password = "pw"});
-  Run holder = redlock(server, {"--ttl", "5m", "job", "sleep", "300"}).start();
+  Run holder =
+      redlock(server, {"--ttl", "5m", "job", "sleep", "300"}).env("REDISCLI_AUTH", "pw").start();
   holder.run_until([&] { return server.exists(kJobKey); });
 
   server.reset_counters();
-  CHECK_EXIT(
-      redlock({"-r", "redis://127.0.0.1:" + std::to_string(server.port()), "--password-command",
-               "sleep 2.1; echo pw", "--schedule", "* * * * *", "job", "true"})
-          .run(),
-      exit_with(75));
+  const Launch slow = redlock(server, {"--password-command", "sleep 2.1; echo pw", "--once-for",
+                                       "x", "--connect-timeout", "1m", "job", "true"});
+  CHECK_EXIT(slow.run(), exit_with(75));
   // One attempt, and the notice of the skipped occurrence.
   CHECK(server.script_calls() == 2);
 }
