@@ -75,9 +75,10 @@ Finding check_failover(const char* setting, bool known, Duration detection,
 
   const auto required = config.servers.wait_replicas;
   if (replicas && std::cmp_less_equal(*replicas, required)) {
-    // This is no warning, because it is the price of stopping a holder in a partition.
+    // This is not a warning, because that setting is required to stop a holder in a partition.
     text += fmt::format(
-        "; it leaves too few replicas for --wait-replicas {}, so it stops a running job and blocks "
+        "; a failover leaves too few replicas for --wait-replicas {}, so it stops a running job "
+        "and blocks "
         "new runs unless the old master rejoins in time",
         required);
   } else if (is_outlasted) {

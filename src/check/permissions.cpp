@@ -115,20 +115,9 @@ class PermissionChecks {
     return fmt::format("\n  ACL SETUSER {} {}\n", user.empty() ? "default" : cli_word(user), rules);
   }
 
-  /// ACL SAVE comes first, because it fails where it does not apply. With an aclfile, CONFIG
-  /// REWRITE succeeds but saves no user.
-  std::string save_advice() const {
-    const bool lacks_file = !facts_.info.empty() && facts_.info.field("config_file").empty();
-    return fmt::format(
-        "Save it with ACL SAVE; if that fails because the server has no aclfile, {}. Then repeat "
-        "--check",
-        lacks_file ? "add the rules to --user on its command line" : "use CONFIG REWRITE");
-  }
-
   /// The advice to give `rules` to the user.
   std::string acl_remedy(const std::string& rules, const char* where = "every node") const {
-    return fmt::format("run this in redis-cli on {}:{}{}", where, acl_command(rules),
-                       save_advice());
+    return fmt::format("run this in redis-cli on {}:{}{}", where, acl_command(rules), kSaveAcl);
   }
 
   /// No server tells a user which locks its ACL allows, so runs may or may not work.
@@ -144,7 +133,7 @@ class PermissionChecks {
                     "locks on purpose, run this in redis-cli on every node:{}If it should allow "
                     "all locks with this prefix, run this instead:{}{}",
                     redis::server_error_text(facts_.error_of("eval")), acl_command(own_rules),
-                    acl_command(key_rules(all_locks)), save_advice()));
+                    acl_command(key_rules(all_locks)), kSaveAcl));
   }
 
   /// Adds the ACL SETUSER rules that fix this error of `command`. They omit permissions that the
@@ -262,7 +251,7 @@ class PermissionChecks {
     std::string text = complete ? "complete" : "sufficient on this node";
     if (is_restricted_) {
       text =
-          "sufficient for the temporary locks; confirm each lock that the ACL allows with a run; "
+          "sufficient for the temporary locks; use a run to test each lock that the ACL allows; "
           "for any other lock, a run or a listing gets NOPERM";
     } else if (complete && facts_.has_replicas()) {
       text += " on this node; on replicas, only the basic permissions are checked";
@@ -308,6 +297,13 @@ class PermissionChecks {
         {Severity::warning, "occurrences",
          "only the last 128 IDs of a job stay done, because its archives cannot be used"});
   }
+
+  /// With an aclfile, CONFIG REWRITE succeeds but saves no user. It duplicates a user from the
+  /// command line, so that the server no longer starts.
+  static constexpr const char* kSaveAcl =
+      "Save it with ACL SAVE if the server has an aclfile, or with CONFIG REWRITE if its users are "
+      "in redis.conf. If they are on the server's command line, add the rules there. Then repeat "
+      "--check";
 
   const ServerFacts& facts_;
   const config::Config& config_;

@@ -301,7 +301,7 @@ TEST_CASE("the advice of --check for saving a user works on a server with an acl
   RedisServer server(
       {.arguments = {"--aclfile", dir.write("acl", "user u on >pw ~* &* +@all -set\n")}});
   CHECK(contains(check(server.url("u:pw"), {"--json"}).out,
-                 R"(ACL SETUSER u +set\nSave it with ACL SAVE; if that fails because)"));
+                 R"(ACL SETUSER u +set\nSave it with ACL SAVE if the server has an aclfile)"));
 
   CHECK(server.command({"ACL", "SETUSER", "u", "+set"}).text == "OK");
   CHECK(server.command({"ACL", "SAVE"}).text == "OK");
@@ -339,7 +339,7 @@ TEST_CASE("--check inspects the master and each Sentinel, and counts the replica
     CHECK(contains(good.out, group.sentinel(i).name() + ": Sentinel\n"));
   }
   CHECK(contains(check(group.url(), {"--wait-replicas", "1", "--json"}).out,
-                 "it leaves too few replicas for --wait-replicas 1"));
+                 "a failover leaves too few replicas for --wait-replicas 1"));
   const ProcessResult too_few = check(group.url(), {"--wait-replicas", "2"});
   CHECK_EXIT(too_few, exit_with(78));
   CHECK(contains(too_few.out, "1 of the 2 that --wait-replicas requires"));

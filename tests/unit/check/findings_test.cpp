@@ -148,9 +148,8 @@ TEST_CASE("CONFIG REWRITE is advised only if the server has a configuration file
     facts.has_other_keys = false;
     facts.info =
         info("aof_enabled:0\nmaxmemory:9\nmaxmemory_policy:volatile-lru\nconfig_file:" + file);
-    facts.failures["scan"] = "NOPERM this user";
     const std::vector<std::string> found = faults(facts);
-    REQUIRE(found.size() == 3);
+    REQUIRE(found.size() == 2);
     for (const std::string& text : found) {
       CHECK((text.find("CONFIG REWRITE") == std::string::npos) == file.empty());
       CHECK((text.find("command line") != std::string::npos) == file.empty());
