@@ -57,7 +57,7 @@ struct LibraryFile {
 /// the library to report.
 Result<LibraryFile> prepare_library_file(const std::string& path);
 
-/// Why the regular file `path` cannot be read; empty if it can, or if it is no regular file.
+/// Why the regular file `path` cannot be read; empty if it can, or if it is not a regular file.
 std::string read_error(const std::string& path);
 
 bool is_pipe(const std::string& path);

@@ -73,7 +73,7 @@ struct ServerLink {
   /// The server may be listed twice or be otherwise invalid, so the attempt waits for its reply
   /// even after a quorum has granted the key.
   bool suspect = false;
-  /// The time spent on DNS lookups and password fetches since the last ServerLink of any server.
+  /// The time spent on DNS lookups and password fetches since the last such event of any server.
   Duration lookup_time = {};
 };
 struct ServerReply {

@@ -42,7 +42,7 @@ class OccurrenceProgress {
   const std::optional<Start>& result() const { return result_; }
   /// The starts of other runs that count towards --attempts.
   Starts other_starts(const LeaseContext& context, const AttemptReplies& replies) const;
-  /// Whether a server has the key of a running start that the previous attempt did not find.
+  /// Whether a server has the key of a run whose unfinished start is new since the last attempt.
   bool has_new_holder(const LeaseContext& context, const AttemptReplies& replies) const;
   /// Whether `server` has yet to store result(), or the cancellation of our start.
   bool needs_record(const LeaseContext& context, std::size_t server) const;

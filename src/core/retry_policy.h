@@ -40,7 +40,7 @@ class RetryPolicy {
   void start(const LeaseContext& context);
   /// Records that an attempt begins, `interval` after the previous one.
   void count_attempt(Duration interval);
-  /// Records that the attempt has spent `time` on lookups, which is no sign of an outage.
+  /// Records that the attempt has spent `time` on lookups, which does not indicate an outage.
   void add_lookup_time(Duration time) { lookup_time_ = lookup_time_ + time; }
   /// Records a failure, before its rollback.
   void on_failure(const LeaseContext& context, const FailedAttempt& failure,

@@ -320,8 +320,8 @@ void AcquireLogger::log_acquired(const core::Granted& granted, TimePoint now) {
   log_.info(text);
 }
 
-/// The lease assumes a key after every retryable error, because an unnecessary release is harmless.
-/// The message must not, if the server has rejected each request.
+/// Lease::may_have_key() is true after every retryable error, because an unnecessary release is
+/// harmless. This is false if the server has rejected every request.
 bool AcquireLogger::may_have_left_lock() const {
   if (servers_.size() != 1 || config_.lock.outer_lease) return false;
 
