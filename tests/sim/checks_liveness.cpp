@@ -53,7 +53,11 @@ void Checks::record_rejection(const Host& host, std::size_t server, const core::
 
 void Checks::leave_contest(const Host& host, const core::Verdict& verdict) {
   if (contest_.job_ran || !contest_.lock_was_free) return;
-  if (verdict.ending == core::Ending::held && ++contest_.skipped == contest_.started) {
+
+  // A run that is past --max-delay must not start the job. ReportChecks requires a report for that.
+  const std::optional<Duration>& late_in = host.command().late_in;
+  const bool is_late = late_in && host.began() + *late_in <= world_.schedule.now();
+  if (verdict.ending == core::Ending::held && !is_late && ++contest_.skipped == contest_.started) {
     violate(Check::silent_miss, "all contenders report a holder, and none has run the job");
   }
   if (verdict.ending == core::Ending::unavailable) check_missed_run(host);

@@ -53,7 +53,10 @@ void OccurrenceRecord::add(const std::string& id, const core::Start& start) {
 }
 
 std::string OccurrenceRecord::add_notice(Notice notice, const std::string& id, TimePoint now) {
-  if (std::ranges::count(starts_of(id), notice.holder, &core::Start::run) > 0) return "-";
+  for (const core::Start& start : starts_of(id)) {
+    if (start.run == notice.holder && start.counts()) return "-";
+  }
+
   expires = now + kRecordTtl;
   if (const auto same = std::ranges::find(notices, notice.subject, &Notice::subject);
       same != notices.end())

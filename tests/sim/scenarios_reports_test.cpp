@@ -129,6 +129,25 @@ expect b prints an error
 )");
 }
 
+TEST_CASE("a skip is reported if two runs each take the key just as their time is up") {
+  for (const std::string id : {"X", "Y"}) {
+    CHECK_SCENARIO(R"(
+nodes 1   ttl 30s   hosts 2
+0s     node 1 replies 100ms late
+0s     b runs a job of 1s, once for X, too late after 50ms, without waiting
+20ms   a runs a job of 1s, waiting 900ms, once for )" +
+                   id + R"(
+150ms  b's runner is paused
+300ms  a cannot receive from node 1
+400ms  b's runner resumes
+930ms  a reaches node 1 again
+expect a ends with held
+expect b ends with held
+expect 1 error
+)");
+  }
+}
+
 TEST_CASE("a slot whose holder has a longer TTL is refused although another slot expires sooner") {
   const std::string scenario = R"(
 nodes 3   ttl 3s   hosts 3   slots 2

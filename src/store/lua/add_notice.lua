@@ -37,6 +37,8 @@ if not notices then return {INVALID_RECORD} end
 local starts = split_record(text, OCCURRENCE) or ''
 -- Only the run IDs are searched, because a host name can contain any text.
 starts = starts:gsub('@[^\t]*', '')
+-- A cancelled start does not count, because its run has not executed COMMAND.
+starts = starts:gsub('cancelled [^\t]*', '')
 if starts:find(' ' .. HOLDER .. '.', 1, true) then return {OK, '-', '0'} end
 
 -- PEXPIRE comes first: once a script has written, it may use SET even when memory is full.
