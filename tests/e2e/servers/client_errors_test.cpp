@@ -100,9 +100,9 @@ TEST_CASE("a transient server error fails the request and is reported as the rea
 }
 
 TEST_CASE("a cluster node without slots reports CLUSTERDOWN and rejects a database number") {
-  RedisServer::Options options;
-  options.arguments = {"--cluster-enabled", "yes"};
-  RedisServer server(options);
+  const ReservedPort bus_port;
+  RedisServer server({.arguments = {"--cluster-enabled", "yes", "--cluster-port",
+                                    std::to_string(bus_port.number())}});
   NodeDriver driver(server.url());
   const Outcome outcome = driver.outcome(driver.acquire());
   CHECK(outcome.reply_code == ReplyCode::failed);
