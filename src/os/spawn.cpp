@@ -106,6 +106,9 @@ SpawnResult spawn(const SpawnSpec& spec) {
   if (pid < 0) return {.status = SpawnStatus::fork_failed, .error = errno};
 
   if (result.status == SpawnStatus::started) {
+    // Under qemu-user, vfork does not suspend this process, so the child may not have joined the
+    // group yet. It must be a member before the group's leader is reaped.
+    if (spec.group > 0) ::setpgid(pid, spec.group);
     return {.status = SpawnStatus::started, .pid = pid};
   }
   ::waitpid(pid, nullptr, 0);

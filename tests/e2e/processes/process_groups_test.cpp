@@ -147,5 +147,18 @@ TEST_CASE("processes that a job starts in an unrelated PID namespace are killed 
   CHECK_EXIT(other.wait(), exit_with(0));
 }
 
+TEST_CASE("COMMAND runs in its own group even if vfork does not suspend the guard") {
+  RedisServer server;
+  const char* const script = R"sh(
+group_of() { cut -d ' ' -f 5 /proc/$1/stat; }
+runner=$(cut -d ' ' -f 4 /proc/$PPID/stat)
+[ "$(group_of $$)" -ne "$(group_of "$runner")" ]
+)sh";
+
+  const Launch launch = redlock(server, {"--pgrp", "own", "job", "sh", "-c", script})
+                            .env("LD_PRELOAD", RR_PLAIN_VFORK);
+  CHECK_EXIT(launch.run(), exit_with(0));
+}
+
 }  // namespace
 }  // namespace redlock::test
