@@ -13,6 +13,8 @@ class FaultInjector {
 
   /// Schedules faults for the plan's fault period, and their removal at its end.
   void begin();
+  /// Whether this server may lose its data under DataLoss::limited; see plan.h.
+  bool may_lose_data(Server& server);
 
  private:
   void schedule_next();
@@ -29,8 +31,6 @@ class FaultInjector {
   void inject_link_faults(std::size_t server, bool all, Duration max_duration);
   void inject_link_fault(Link& link, Duration max_duration);
   void crash(Server& server, Duration max_duration);
-  /// Whether this server may lose its data under DataLoss::limited; see plan.h.
-  bool may_lose_data(Server& server);
   bool may_lose_data(Server& server, std::uint32_t slot);
   std::size_t any_server();
   Host& any_host();

@@ -178,6 +178,21 @@ expect b ends with 0
 )");
 }
 
+TEST_CASE("the minimum uptime prevents an overlap if one key has expired and another is lost") {
+  CHECK_SCENARIO(R"(
+nodes 3   ttl 3s   hosts 2
+0s     a runs a job of 20s
+0.5s   a is partitioned from node 2
+4.1s   a is partitioned from node 3
+4.2s   node 3 restarts empty
+4.5s   nodes 2,3 hold no key
+4.5s   b runs a job of 1s
+5s     a's job runs
+expect a's job ends before b's begins
+expect b ends with 0
+)");
+}
+
 TEST_CASE("a minority below the minimum uptime causes no delay and gets the key later") {
   CHECK_SCENARIO(R"(
 nodes 3   ttl 3s   hosts 1

@@ -344,10 +344,14 @@ void Server::notify_waiters(bool reserve, std::uint32_t slot) {
 
 void Server::set_key(const Message& message) {
   world_.checks.on_key_set(*this, message);
-  data_.slots[slot_of(message)].key =
-      Key{message.run, message.request.attempt,
-          local() + std::max(message.ttl.value_or(world_.plan.timing.ttl), message.request.keep),
-          message.sent};
+
+  // A request can arrive after a later one, whose reply has already extended the holder's lease.
+  const TimePoint sent = holds(message.run, message.request.attempt)
+                             ? std::max(key(slot_of(message))->sent, message.sent)
+                             : message.sent;
+  data_.slots[slot_of(message)].key = Key{
+      message.run, message.request.attempt,
+      local() + std::max(message.ttl.value_or(world_.plan.timing.ttl), message.request.keep), sent};
 }
 
 void Server::drop_key(std::uint64_t by, std::uint32_t slot) {

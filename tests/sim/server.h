@@ -41,7 +41,7 @@ struct Key {
   std::uint64_t run = 0;
   core::Attempt attempt;  ///< 0 for a reservation
   TimePoint expires;      ///< on the server's clock
-  TimePoint sent;         ///< true send time of the last request that set or renewed the key
+  TimePoint sent;         ///< latest true send time of the requests that set or renewed it
   bool finished = false;  ///< the job has ended and the lock is retained
   bool revived = false;   ///< a snapshot has restored the key after it was deleted or replaced
 };
