@@ -67,8 +67,8 @@ void Checks::on_run_end(const Host& host, const core::Verdict& verdict) {
 void Checks::check_loss(const Host& host) {
   ++world_.counts.losses;
   if (world_.plan.fault_scope == FaultScope::all) return;
-  // Contenders may have held the other servers. The job must then stop, although a majority is up.
-  if (state_of(host).lost_initial_quorum) return;
+  // Other runs may have held the other servers. The job must then stop, although a majority is up.
+  if (state_of(host).lost_bare_quorum) return;
   // A server that was below the minimum uptime at acquisition does not count as available.
   const std::int64_t required_uptime =
       (world_.plan.min_uptime.ms() + world_.plan.timing.ttl.ms()) / 1000 + 3;

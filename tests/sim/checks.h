@@ -107,8 +107,10 @@ class Checks {
   struct RunState {
     bool granted = false;
     TimePoint granted_at = TimePoint::never();
-    /// Data loss left it without a quorum of keys before its first renewal.
-    bool lost_initial_quorum = false;
+    /// When a server last refused to set its key because of another run's.
+    TimePoint blocked_at = TimePoint::past();
+    /// Data loss left it without a quorum of keys before it could set the key on the other servers.
+    bool lost_bare_quorum = false;
     bool saw_low_uptime = false;
     /// The other runs whose starts of its occurrence a server has reported.
     std::set<std::string> other_starts;

@@ -21,14 +21,18 @@ void Checks::on_data_loss(Server& server) {
     lost_keys_[server.index].push_back({key->run, key->attempt, key->expires});
     for (const auto& host : world_.hosts) {
       if (host->run_id() != key->run) continue;
+
+      // Each renewal round tries to set the key on the servers that lack it.
       RunState& state = state_of(*host);
-      const TimePoint first_renewal = state.granted_at + world_.plan.timing.renew_interval;
-      if (world_.schedule.now() >= first_renewal) continue;
+      const TimePoint next_round =
+          std::max(state.granted_at, state.blocked_at) + world_.plan.timing.renew_interval;
+      if (world_.schedule.now() >= next_round) continue;
+
       const auto remaining = std::ranges::count_if(world_.servers, [&](const auto& other) {
         return other->index != server.index && other->holds(key->run, key->attempt) &&
                state.servers[other->index].acknowledged == key->attempt;
       });
-      state.lost_initial_quorum |=
+      state.lost_bare_quorum |=
           static_cast<std::size_t>(remaining) < core::quorum_of(world_.servers.size());
     }
   }
@@ -86,6 +90,8 @@ void Checks::on_reply(const Host& host, const core::ServerReply& reply) {
       state_of(host).servers[server].acknowledged = state_of(host).servers[server].carried;
       break;
     case core::ReplyCode::held:
+      state_of(host).blocked_at = world_.schedule.now();
+      break;
     case core::ReplyCode::below_min_uptime:
     case core::ReplyCode::finished:
     case core::ReplyCode::invalid_record:

@@ -283,6 +283,7 @@ const std::vector<SettingStatement> kSettings = {
     {"min-hold TIME", [](Plan& plan, const Captured& c) { plan.min_hold = c.times[0]; }},
     {"once per TIME", [](Plan& plan, const Captured& c) { plan.once_per = c.times[0]; }},
     {"min-uptime TIME", [](Plan& plan, const Captured& c) { plan.min_uptime = c.times[0]; }},
+    {"rolling faults", [](Plan& plan, const Captured&) { plan.fault_scope = FaultScope::rolling; }},
     {"network TIME", [](Plan& plan, const Captured& c) { plan.max_delay = c.times[0]; }},
     {"wall clocks TIME apart",
      [](Plan& plan, const Captured& c) { plan.max_wall_skew = c.times[0]; }},

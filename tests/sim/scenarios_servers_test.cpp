@@ -33,6 +33,24 @@ expect no lease is lost
 )");
 }
 
+TEST_CASE("a rolling restart must wait until the key of a missed release has been replaced") {
+  const std::string missed_release = R"(
+nodes 3   ttl 3s   hosts 2   min-uptime 0s   rolling faults
+0s     a runs a job of 1.5s
+1.2s   node 1 goes down
+2s     b runs a job of 12s
+2.5s   node 1 comes up
+)";
+  CHECK_SCENARIO(missed_release + "3.5s node 2 restarts empty\nexpect b ends with lost");
+
+  // The manual advises waiting for twice the TTL.
+  const std::string after_wait = missed_release + "8.5s node 2 restarts empty\n";
+  CHECK_SCENARIO(after_wait + "expect b ends with 0");
+
+  // The check still detects a holder that does not replace the expired key.
+  CHECK(run_scenario(after_wait + "3.5s b cannot send to node 1").starts_with("false loss"));
+}
+
 TEST_CASE("the lease survives a simultaneous restart of all servers without data loss") {
   CHECK_SCENARIO(R"(
 nodes 3   ttl 3s   hosts 2
