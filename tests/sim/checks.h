@@ -107,7 +107,7 @@ class Checks {
   struct RunState {
     bool granted = false;
     TimePoint granted_at = TimePoint::never();
-    /// When a server last refused to set its key because of another run's.
+    /// When a server last refused to set this run's key because it had another run's key.
     TimePoint blocked_at = TimePoint::past();
     /// Data loss left it without a quorum of keys before it could set the key on the other servers.
     bool lost_bare_quorum = false;
