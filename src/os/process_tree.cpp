@@ -10,6 +10,7 @@
 #include <cstddef>
 #include <cstring>
 #include <memory>
+#include <ranges>
 #include <utility>
 #include <vector>
 
@@ -270,7 +271,7 @@ bool ProcessTree::is_nested_guard(const Member& member) const {
 
 /// Lists and identifies the whole tree. That must precede the first signal: a dying process orphans
 /// its children, and a handler may start a cleanup, which must not be signalled.
-void ProcessTree::list_recipients(bool session_only) {
+void ProcessTree::list_and_identify() {
   constexpr int kListings = 3;
   for (int listing = 0; listing < kListings; ++listing) {
     const std::uint64_t failures = failed_read_count();
@@ -278,51 +279,82 @@ void ProcessTree::list_recipients(bool session_only) {
     for (Member& member : members()) identify(member);
     if (failed_read_count() == failures) break;
   }
+
   if (!main_reaped_ && find(main_) == nullptr) add(main_, nullptr);
+}
 
+void ProcessTree::mark_parents() {
   for (Member& member : members()) {
-    member.selected = !session_only || in_session(member.pid);
-    member.is_parent = member.pid == main_;
-    Member* const parent = member.parent;
-    if (parent == nullptr) continue;
+    if (member.pid == main_) member.is_parent = true;
+    if (member.parent != nullptr) member.parent->is_parent = true;
+  }
+}
 
-    if (!parent->is_parent && !parent->nested) parent->nested = is_nested_guard(*parent);
-    parent->is_parent = true;
-    member.nested = parent->nested;
+void ProcessTree::mark_nested_runs() {
+  for (Member& member : members()) {
+    const bool is_in_nested_run = member.parent != nullptr && member.parent->nested;
+    const bool may_be_guard = member.is_parent && member.pid != main_;
+    member.nested = is_in_nested_run || (may_be_guard && is_nested_guard(member));
+  }
+}
 
-    // The kernel sends SIGHUP to a process group that has a stopped member when it is orphaned, so
-    // the ancestors must stay alive until that member has been continued.
+/// The kernel sends SIGHUP to a process group that has a stopped member when it is orphaned, so the
+/// ancestors of that member must stay alive until it has been continued.
+void ProcessTree::defer_ancestors_of_stopped_members() {
+  for (const Member& member : members()) {
     if (!member.stopped || member.nested || ::getpgid(member.pid) == ::getpgid(main_)) continue;
-    for (Member* ancestor = parent; ancestor != nullptr; ancestor = ancestor->parent)
+    for (Member* ancestor = member.parent; ancestor != nullptr; ancestor = ancestor->parent)
       ancestor->deferred = true;
   }
+}
+
+/// Lists the tree, and decides which members get a signal and in which order.
+void ProcessTree::list_recipients(bool session_only) {
+  list_and_identify();
+  mark_parents();
+  mark_nested_runs();
+  defer_ancestors_of_stopped_members();
+
+  for (Member& member : members()) member.selected = !session_only || in_session(member.pid);
 }
 
 /// Signals all parents before any process without children. In a pipeline, the death of one step
 /// ends the steps of other scripts, through EOF or SIGPIPE. Among the rest the youngest comes
 /// first, because that is the reader, which would take EOF for the end of the data.
-void ProcessTree::deliver_in_order(int signal) {
+void ProcessTree::signal_parents_first(int signal) {
   for (Member& member : members()) {
-    if (member.selected && member.is_parent && signal != SIGCONT)
-      deliver(member, member.deferred ? SIGSTOP : signal);
+    if (member.selected && member.is_parent) deliver(member, member.deferred ? SIGSTOP : signal);
   }
-  for (std::size_t i = count_; i-- > 0;) {
-    Member& member = members_[i];
-    if (member.selected && !member.is_parent && signal != SIGCONT) deliver(member, signal);
+  for (Member& member : std::views::reverse(members())) {
+    if (member.selected && !member.is_parent) deliver(member, signal);
   }
-  if (signal == SIGSTOP) return;
+}
 
-  for (std::size_t i = count_; i-- > 0;) {
-    Member& member = members_[i];
+/// Sends SIGCONT to the children before their parents. A deferred member first gets
+/// `deferred_signal`, unless that is 0.
+void ProcessTree::continue_children_first(int deferred_signal) {
+  for (Member& member : std::views::reverse(members())) {
     if (!member.selected) continue;
-    if (member.deferred && signal != SIGCONT) deliver(member, signal);
-    if (signal == SIGKILL) continue;
+    if (member.deferred && deferred_signal != 0) deliver(member, deferred_signal);
 
     if (member.pid == main_ && !member.deferred) {
       signal_main(SIGCONT);
     } else {
       deliver(member, SIGCONT);
     }
+  }
+}
+
+/// Sends any signal but SIGKILL to the selected members, one by one.
+void ProcessTree::deliver_in_order(int signal) {
+  switch (signal) {
+    case SIGSTOP:
+      return signal_parents_first(SIGSTOP);
+    case SIGCONT:
+      return continue_children_first(0);
+    default:
+      signal_parents_first(signal);
+      return continue_children_first(signal);
   }
 }
 
@@ -365,7 +397,10 @@ void ProcessTree::kill_members(bool session_only) {
   };
   signal_nested_guards(SIGSTOP);
 
-  deliver_in_order(SIGKILL);
+  signal_parents_first(SIGKILL);
+  for (Member& member : std::views::reverse(members())) {
+    if (member.selected && member.deferred) deliver(member, SIGKILL);
+  }
   if (group != 0) ::kill(-group, SIGKILL);
 
   // The guards outside the session have survived, and still have to stop their daemons.

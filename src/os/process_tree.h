@@ -5,8 +5,8 @@
 // Invariants
 // (1) A process gets a signal no later than its children. Otherwise a shell could see its child
 //     die, and run the next line of its script. A parent that must not die yet gets SIGSTOP in its
-//     place: see list_recipients(). SIGCONT goes in the opposite order, so that a parent does not
-//     find its child still stopped.
+//     place: see defer_ancestors_of_stopped_members(). SIGCONT goes in the opposite order, so that
+//     a parent does not find its child still stopped.
 // (2) No process outside the tree is signalled, even if a PID is reused. The PID of a direct child
 //     is reserved until this process reaps it. COMMAND is reaped last, which also reserves its
 //     process group ID. Other descendants are identified by their start time, which survives
@@ -133,7 +133,8 @@ class ProcessTree {
     bool deferred;   ///< it is stopped at first, and signalled after its descendants
     bool selected;   ///< deliver_in_order() signals it
   };
-  // The most processes in one listing. Larger trees are handled in several passes.
+  // The most processes in one listing. The rest of a larger tree gets only the signals for
+  // COMMAND's process group, and the later rounds of SIGKILL.
   static constexpr std::size_t kCapacity = 8192;
 
   /// The result of the last listing.
@@ -143,7 +144,13 @@ class ProcessTree {
   template <class Visit>
   bool walk(const Visit& visit);
   void list_all();
+  void list_and_identify();
+  void mark_parents();
+  void mark_nested_runs();
+  void defer_ancestors_of_stopped_members();
   void list_recipients(bool session_only);
+  void signal_parents_first(int signal);
+  void continue_children_first(int deferred_signal);
   void deliver_in_order(int signal);
   void signal_members(int signal, bool session_only);
   void kill_members(bool session_only);
