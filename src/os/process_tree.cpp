@@ -27,6 +27,11 @@ bool has_children() {
   return ::waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) == 0;
 }
 
+/// Reaps `child` if it is a zombie, and returns whether it was.
+bool reap_if_exited(pid_t child) {
+  return ::waitpid(child, nullptr, WNOHANG) == child;
+}
+
 /// The children of this process except `ours`. The list is bounded; later calls find the rest.
 std::vector<pid_t> children_except(std::span<const pid_t> ours) {
   std::vector<pid_t> children(1024);
@@ -65,7 +70,7 @@ void ForeignChildren::reap(std::span<const pid_t> ours) {
   if (!possible_) return;
   for (const pid_t pid : children_except(ours)) {
     // Forget a reaped child, because its PID may be reused.
-    if (::waitpid(pid, nullptr, WNOHANG) == pid) std::erase(pids_, pid);
+    if (reap_if_exited(pid)) std::erase(pids_, pid);
   }
 }
 
@@ -141,38 +146,29 @@ bool ProcessTree::list_children() {
   return more;
 }
 
-/// Reaps zombie children except COMMAND and lists the rest. Zombies come first in the list, and a
-/// fork storm can create more than can be reaped within the caller's deadlines, so the work is
-/// bounded. Returns false if the list may be incomplete.
-bool ProcessTree::list_living_children() {
+/// Reaps zombie children except COMMAND, by calling `reap` like reap_if_exited(), and lists the
+/// rest. Zombies come first in the list, and a fork storm can create more than can be reaped within
+/// the caller's deadlines, so the work is bounded. Returns false if the list may be incomplete.
+template <class Reap>
+bool ProcessTree::list_living_children(const Reap& reap) {
   constexpr int kListings = 2;
   for (int listing = 0; listing < kListings; ++listing) {
     const bool more = list_children();
     const std::size_t found = std::exchange(count_, 0);
-    for (std::size_t i = 0; i < found; ++i) {
-      const Member member = members_[i];
+    for (const Member member : std::span(members_).first(found)) {
       const bool pinned = member.pid == main_ && !main_reaped_;
-      // Ask before reaping, because the session of a reaped process is unknown.
-      const bool note_exit = !pinned && member_exited_ == false && in_session(member.pid);
-
-      // Reap any child but COMMAND, and do not list a reaped one, because its PID may be reused.
-      if (pinned || ::waitpid(member.pid, nullptr, WNOHANG) != member.pid) {
-        members_[count_++] = member;
-      } else if (note_exit) {
-        member_exited_ = true;
-      }
+      // Do not list a reaped child, because its PID may be reused.
+      if (pinned || !reap(member.pid)) members_[count_++] = member;
     }
     if (!more) return true;
   }
   return false;
 }
 
-/// Lists the tree breadth-first, calling `visit` on each member before listing its children, until
-/// `visit` returns false. Returns false if the list of direct children may be incomplete.
+/// Extends the result of list_living_children() to the whole tree, breadth-first. Calls `visit` on
+/// each member before listing its children, until `visit` returns false.
 template <class Visit>
-bool ProcessTree::walk(const Visit& visit) {
-  // Reap first: zombies have no children, but querying them costs just as much.
-  const bool complete = list_living_children();
+void ProcessTree::walk(const Visit& visit) {
   if (listing_ == Listing::by_scan) add_by_scan();
 
   // Limit the depth, or a fork-and-exit loop would keep the walk going. Deeper processes are
@@ -190,10 +186,10 @@ bool ProcessTree::walk(const Visit& visit) {
       ++generation;
     }
   }
-  return complete;
 }
 
 void ProcessTree::list_all() {
+  list_living_children(reap_if_exited);
   walk([](const Member&) { return true; });
 }
 
@@ -415,6 +411,7 @@ int ProcessTree::kill_all() {
   kill_newest_children();
 
   int denied = 0;
+  list_living_children(reap_if_exited);
   // Kill each process before listing its children, so that it cannot fork new ones.
   walk([&](Member& member) {
     if (!deliver(member, SIGKILL)) ++denied;
@@ -427,7 +424,7 @@ int ProcessTree::kill_all() {
 /// listed. Each time it exits, we adopt its child, which thus becomes our newest.
 void ProcessTree::kill_newest_children() {
   if (listing_ == Listing::by_kernel) {
-    list_living_children();
+    list_living_children(reap_if_exited);
     std::array<pid_t, 256> newest;
     const std::size_t found = newest_children(newest.data(), newest.size());
     for (std::size_t i = 0; i < found; ++i) {
@@ -443,7 +440,7 @@ void ProcessTree::kill_newest_children() {
     const bool ours = stat.parent == ::getpid();
     if (foreign_children_ != nullptr && foreign_children_->contains(pid)) return;
     if (!stat.alive()) {
-      if (ours && (pid != main_ || main_reaped_)) ::waitpid(pid, nullptr, WNOHANG);
+      if (ours && (pid != main_ || main_reaped_)) reap_if_exited(pid);
     } else if (Member* const parent = find(stat.parent); ours || parent != nullptr) {
       add(pid, parent);
       deliver(members().back(), SIGKILL);
@@ -504,14 +501,14 @@ TreeStatus ProcessTree::tree_status() {
 
   const std::uint64_t failures = failed_read_count();
   const auto was_readable = [failures] { return failed_read_count() == failures; };
-  const bool complete = list_living_children() && was_readable();
+  const bool complete = list_living_children(reap_if_exited) && was_readable();
   const bool lists_main = !main_reaped_ && find(main_) != nullptr;
   const std::size_t other_children = lists_main ? count_ - 1 : count_;
   const bool others = !complete || other_children > 0;
   if (!status.main_ended) return status;
 
   if (!others) {
-    if (!main_reaped_) main_reaped_ = ::waitpid(main_, nullptr, WNOHANG) == main_;
+    if (!main_reaped_) main_reaped_ = reap_if_exited(main_);
     const bool has_child = has_children();
     // An empty listing may have missed a child, so confirm the end of the tree with ECHILD.
     if (!has_child && errno == ECHILD) return kTreeEnded;
@@ -542,27 +539,35 @@ bool ProcessTree::is_alive(pid_t pid) const {
   return ::kill(pid, 0) == 0 || errno == EPERM;
 }
 
+/// Whether one listing finds the session empty. A child of this process that has only just
+/// exited counts as alive, because the listing may have missed its own children.
+bool ProcessTree::lists_empty_session() {
+  bool found = false;
+  const bool complete = list_living_children([&](pid_t child) {
+    // Ask before reaping, because the session of a reaped process is unknown.
+    const bool is_member = !found && in_session(child);
+    const bool reaped = reap_if_exited(child);
+    if (is_member && reaped) found = true;
+    return reaped;
+  });
+
+  walk([&](const Member& member) {
+    const bool is_orphan = member.parent == nullptr && member.pid != main_;
+    if (in_session(member.pid) && (is_orphan || is_alive(member.pid))) found = true;
+    return !found;
+  });
+  return complete && !found;
+}
+
 /// Whether any process of the session is alive. A listing misses a process that is reparented
 /// concurrently, so false requires several empty listings. Their number is bounded, because
 /// processes that have left the session may fork indefinitely.
 bool ProcessTree::is_session_alive() {
   constexpr int kListings = 3;
-  member_exited_ = false;
-  bool alive = false;
-  for (int listing = 0; listing < kListings && !alive; ++listing) {
-    bool found = false;
-    const bool complete = walk([&](const Member& member) {
-      if (!in_session(member.pid)) return true;
-      found = is_alive(member.pid);
-      // Note a member that has exited during the listing: it may have left a child that was missed.
-      if (!found && member.pid != main_ && member.parent == nullptr) member_exited_ = true;
-      return !found;
-    });
-    alive = found || !complete || member_exited_ == true;
+  for (int listing = 0; listing < kListings; ++listing) {
+    if (!lists_empty_session()) return true;
   }
-
-  member_exited_.reset();
-  return alive;
+  return false;
 }
 
 std::size_t ProcessTree::list_alive(pid_t* pids, std::size_t capacity, bool session_only) {

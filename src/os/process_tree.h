@@ -108,7 +108,6 @@ class ProcessTree {
   const std::optional<ChildExit>& main_exit() const { return main_exit_; }
   /// COMMAND's state change since the last call: the stop signal, 0 if continued, nullopt if none.
   std::optional<int> main_stop_changed();
-  bool main_reaped() const { return main_reaped_; }
   /// The number of processes listed by the immediately preceding signal_session() or signal_all().
   std::size_t listed_count() const { return count_; }
 
@@ -140,9 +139,10 @@ class ProcessTree {
   /// The result of the last listing.
   std::span<Member> members() { return std::span(members_).first(count_); }
   bool list_children();
-  bool list_living_children();
+  template <class Reap>
+  bool list_living_children(const Reap& reap);
   template <class Visit>
-  bool walk(const Visit& visit);
+  void walk(const Visit& visit);
   void list_all();
   void list_and_identify();
   void mark_parents();
@@ -165,6 +165,7 @@ class ProcessTree {
   void kill_newest_children();
   bool in_session(pid_t pid) const;
   bool is_alive(pid_t pid) const;
+  bool lists_empty_session();
   bool is_session_alive();
   static bool identify(Member& member);
   static bool deliver(Member& member, int signal);
@@ -180,8 +181,6 @@ class ProcessTree {
   const Listing listing_;
   bool main_reaped_ = false;
   bool killed_ = false;
-  /// Whether a process of the session has exited during is_session_alive(); nullopt outside it.
-  std::optional<bool> member_exited_;
   std::optional<ChildExit> main_exit_;
   /// Sessions recorded by gather(); unused entries are 0.
   std::array<pid_t, 16> gathered_sessions_{};

@@ -95,7 +95,7 @@ TEST_CASE("every kind of descendant is killed with either listing method") {
       for (std::size_t i = 0; i < 9; ++i) EXPECT_IN_CHILD(is_gone(state.pids[i]));
       EXPECT_IN_CHILD(has_no_children());
       EXPECT_IN_CHILD(list_alive(tree).empty());
-      EXPECT_IN_CHILD(tree.main_reaped());
+      EXPECT_IN_CHILD(is_gone(main));
     });
   });
 }
@@ -185,13 +185,12 @@ TEST_CASE("the main process is not reaped while other descendants are alive") {
       // A process in a session of its own has left the job, not the tree.
       EXPECT_IN_CHILD(status.main_ended && status.session_empty && !status.tree_empty);
     }
-    EXPECT_IN_CHILD(!tree.main_reaped());
     const auto stat = test::process_stat(main);
     EXPECT_IN_CHILD(stat && stat->state == 'Z');
     EXPECT_IN_CHILD(list_alive(tree) == std::set<pid_t>{state->pids[0]});
     ::kill(state->pids[0], SIGKILL);
     EXPECT_IN_CHILD(wait_for_status(tree, [](const auto& c) { return c.tree_empty; }));
-    EXPECT_IN_CHILD(tree.main_reaped() && is_gone(main));
+    EXPECT_IN_CHILD(is_gone(main));
     // The exit status remains available after reaping.
     EXPECT_IN_CHILD(tree.main_exit() && tree.main_exit()->value == 5);
   });
@@ -283,7 +282,7 @@ TEST_CASE("the main process and its group are not signalled after it is reaped")
     const pid_t main = fork_and_run([] { ::setpgid(0, 0); });
     ProcessTree tree({.main = main, .group = main});
     EXPECT_IN_CHILD(wait_for_status(tree, [](const auto& c) { return c.tree_empty; }));
-    EXPECT_IN_CHILD(tree.main_reaped());
+    EXPECT_IN_CHILD(is_gone(main));
     // An accidental kill(-1) or kill(0) would kill the test.
     tree.signal_main(SIGKILL);
     tree.signal_session(SIGKILL);
