@@ -62,7 +62,7 @@ class Controller {
   void publish(const core::Publish& request, TimePoint now);
   void stop(const core::StopTree& request);
   void forward(const core::Forward& request);
-  void gather() { send({.type = Request::Type::gather}); }
+  void adopt_descendants() { send({.type = Request::Type::adopt_descendants}); }
   void end_leftovers() { send({.type = Request::Type::end_leftovers}); }
   /// Call after CommandEnded, once the signals that preceded it have been forwarded.
   void acknowledge_exit();

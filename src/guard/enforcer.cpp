@@ -17,8 +17,8 @@ namespace {
 
 /// Leftover processes can exit or leave the session without causing a SIGCHLD here, so they are
 /// polled. The interval starts short, because most exit within milliseconds.
-constexpr Duration kMinRecountInterval = Duration::milliseconds(1);
-constexpr Duration kMaxRecountInterval = Duration::milliseconds(500);
+constexpr Duration kMinPollInterval = Duration::milliseconds(1);
+constexpr Duration kMaxPollInterval = Duration::milliseconds(500);
 
 /// Switches to real-time priority if permitted, or else to the lowest nice value. A fair CPU share
 /// cannot stop a fork storm on a busy host, and with autogroups the nice value does not raise it.
@@ -51,14 +51,14 @@ void Enforcer::tick(TimePoint now, const core::Deadlines& deadlines) {
   if (may_have_ended && sequence_.wakeup(deadlines) <= now) finish_if_ended(now);
 
   feed(now, core::GuardTick{deadlines});
-  if (recount_at_ <= now) count(now);
+  if (poll_at_ <= now) update_status(now);
 }
 
 void Enforcer::finish_if_ended(TimePoint now) {
   waits_for_daemons_ = false;
-  // A count is slow in a fork storm, so skip it if COMMAND is alive or the stop has begun.
+  // A listing is slow in a fork storm, so skip it if COMMAND is alive or the stop has begun.
   tree_.poll_main_exit();
-  if (tree_.main_exit() && sequence_.ends_session_only()) count(now);
+  if (tree_.main_exit() && sequence_.ends_session_only()) update_status(now);
 }
 
 void Enforcer::on_children(TimePoint now) {
@@ -66,7 +66,7 @@ void Enforcer::on_children(TimePoint now) {
   if (const std::optional<int> signal = tree_.main_stop_changed()) {
     listener_({.type = Event::Type::stop_changed, .number = *signal});
   }
-  count(now);
+  update_status(now);
 }
 
 void Enforcer::forward(const core::Forward& request) {
@@ -91,7 +91,7 @@ void Enforcer::feed(TimePoint now, const core::StopInput& input) {
         break;
       case core::StopEffect::kill_session:
         tree_.signal_session(SIGKILL);
-        count(now);
+        update_status(now);
         break;
       case core::StopEffect::signal_session:
         tree_.signal_session(stop_signal_);
@@ -108,7 +108,7 @@ void Enforcer::feed(TimePoint now, const core::StopInput& input) {
         tree_.kill_all();
         // Kill the cgroup too, which reaches processes that we have no permission to signal.
         if (cgroup_ != nullptr) cgroup_->kill();
-        count(os::boot_now());
+        update_status(os::boot_now());
         break;
       case core::StopEffect::report_stop_deadline:
         listener_({.type = Event::Type::stop_deadline});
@@ -145,28 +145,37 @@ void Enforcer::report_daemons() {
   if (pids.front() != 0) listener_({.type = Event::Type::daemons, .pids = pids});
 }
 
-void Enforcer::count(TimePoint now) {
+/// Reaps the processes that have exited, reports COMMAND's exit, and returns what remains.
+core::TreeStatus Enforcer::reap() {
   // Report the exit before the slow tree scan, so that the runner wakes up in parallel.
   tree_.poll_main_exit();
   report_exit();
-  os::TreeStatus tree_status = tree_.tree_status();
+  const os::TreeStatus status = tree_.tree_status();
   // COMMAND may have exited during the scan. Report that before the end of the session.
   report_exit();
 
-  only_daemons_left_ = tree_status.session_empty && !tree_status.tree_empty;
+  only_daemons_left_ = status.session_empty && !status.tree_empty;
   // Wait for the cgroup too, which becomes empty slightly after its last process can be reaped.
-  if (cgroup_ != nullptr && tree_status.tree_empty) tree_status.tree_empty = cgroup_->empty();
+  return {.main_ended = status.main_ended,
+          .session_empty = status.session_empty,
+          .tree_empty = status.tree_empty && (cgroup_ == nullptr || cgroup_->empty())};
+}
 
-  recount_at_ = TimePoint::never();
-  if (tree_status.main_ended && !tree_status.tree_empty) {
-    recount_interval_ = std::clamp(recount_interval_ * 2, kMinRecountInterval, kMaxRecountInterval);
-    recount_at_ = now + recount_interval_;
-  }
+void Enforcer::schedule_poll(TimePoint now, const core::TreeStatus& status) {
+  poll_at_ = TimePoint::never();
+  if (!status.main_ended || status.tree_empty) return;
+
+  poll_interval_ = std::clamp(poll_interval_ * 2, kMinPollInterval, kMaxPollInterval);
+  poll_at_ = now + poll_interval_;
+}
+
+/// Tells the StopSequence which processes remain.
+void Enforcer::update_status(TimePoint now) {
+  const core::TreeStatus status = reap();
+  schedule_poll(now, status);
 
   if (only_daemons_left_ && waits_for_daemons_) return;
-  feed(now, core::TreeStatus{.main_ended = tree_status.main_ended,
-                             .session_empty = tree_status.session_empty,
-                             .tree_empty = tree_status.tree_empty});
+  feed(now, status);
 }
 
 Event::Pids Enforcer::list_alive(bool session_only) {
@@ -183,7 +192,7 @@ Event::Pids Enforcer::list_alive(bool session_only) {
 }
 
 TimePoint Enforcer::wakeup(const core::Deadlines& deadlines) const {
-  return std::min(sequence_.wakeup(deadlines), recount_at_);
+  return std::min(sequence_.wakeup(deadlines), poll_at_);
 }
 
 }  // namespace redlock::guard

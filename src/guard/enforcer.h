@@ -1,4 +1,4 @@
-// Executes a StopSequence: signals, kills and counts the descendants of this process. Used by the
+// Executes a StopSequence: signals, kills and reaps the descendants of this process. Used by the
 // guard, and by the runner if the guard dies.
 #pragma once
 
@@ -33,8 +33,8 @@ class Enforcer {
   void wait_for_daemons() { waits_for_daemons_ = true; }
   /// Checks the processes now. Call it before a stop, which must not affect a job that has ended.
   void finish_if_ended(TimePoint now);
-  /// Call before forwarding a termination signal: see os::ProcessTree::gather().
-  void gather() { tree_.gather(); }
+  /// Call before forwarding a termination signal: see os::ProcessTree::adopt_descendants().
+  void adopt_descendants() { tree_.adopt_descendants(); }
   void forward(const core::Forward& request);
 
   TimePoint wakeup(const core::Deadlines& deadlines) const;
@@ -43,7 +43,9 @@ class Enforcer {
  private:
   void report_exit();
   void report_daemons();
-  void count(TimePoint now);
+  core::TreeStatus reap();
+  void schedule_poll(TimePoint now, const core::TreeStatus& status);
+  void update_status(TimePoint now);
   Event::Pids list_alive(bool session_only);
 
   os::ProcessTree tree_;
@@ -55,8 +57,8 @@ class Enforcer {
   bool exit_reported_ = false;
   bool waits_for_daemons_ = false;
   bool only_daemons_left_ = false;
-  TimePoint recount_at_ = TimePoint::never();
-  Duration recount_interval_;
+  TimePoint poll_at_ = TimePoint::never();
+  Duration poll_interval_;
 };
 
 }  // namespace redlock::guard

@@ -245,8 +245,8 @@ void Process::read_runner(Enforcer& enforcer, TimePoint now) {
       case Request::Type::signal:
         enforcer.forward({.signal = message.number, .to = message.to});
         break;
-      case Request::Type::gather:
-        enforcer.gather();
+      case Request::Type::adopt_descendants:
+        enforcer.adopt_descendants();
         break;
       case Request::Type::end_leftovers:
         enforcer.feed(now, core::EndLeftovers{});

@@ -46,13 +46,13 @@ struct SharedPage {
 /// A message from the runner to the guard.
 struct Request {
   enum class Type {
-    start,          ///< start COMMAND; number: its process group, or 0 for the guard's
-    signal,         ///< send the signal `number` to the recipient `to`
-    gather,         ///< see os::ProcessTree::gather()
-    end_leftovers,  ///< terminate leftover processes
-    stop,           ///< time: kill deadline
-    exit_seen,      ///< the signals that preceded COMMAND's exit have been forwarded
-    wake,           ///< the page holds an earlier deadline
+    start,              ///< start COMMAND; number: its process group, or 0 for the guard's
+    signal,             ///< send the signal `number` to the recipient `to`
+    adopt_descendants,  ///< see os::ProcessTree::adopt_descendants()
+    end_leftovers,      ///< terminate leftover processes
+    stop,               ///< time: kill deadline
+    exit_seen,          ///< the signals that preceded COMMAND's exit have been forwarded
+    wake,               ///< the page holds an earlier deadline
   };
   Type type = Type::wake;
   int number = 0;

@@ -112,9 +112,9 @@ bool ProcessTree::in_session(pid_t pid) const {
   const pid_t session = ::getsid(pid);
   if (session == session_ || (!main_reaped_ && session == ::getsid(main_))) return true;
 
-  const bool recorded = session > 0 && std::ranges::count(gathered_sessions_, session) > 0;
-  // A session from gather() counts only after COMMAND's exit; until then COMMAND has to end it.
-  if (recorded && (main_exit_ || main_reaped_)) return true;
+  const bool adopted = session > 0 && std::ranges::count(adopted_sessions_, session) > 0;
+  // An adopted session counts only after COMMAND's exit; until then COMMAND has to end it.
+  if (adopted && (main_exit_ || main_reaped_)) return true;
 
   return has_name(pid, member_name_);
 }
@@ -468,14 +468,14 @@ std::optional<int> ProcessTree::main_stop_changed() {
   return info.si_code == CLD_STOPPED ? info.si_status : 0;
 }
 
-void ProcessTree::gather() {
+void ProcessTree::adopt_descendants() {
   list_all();
 
-  auto next = std::find(gathered_sessions_.begin(), gathered_sessions_.end(), 0);
-  for (std::size_t i = 0; i < count_ && next != gathered_sessions_.end(); ++i) {
+  auto next = std::find(adopted_sessions_.begin(), adopted_sessions_.end(), 0);
+  for (std::size_t i = 0; i < count_ && next != adopted_sessions_.end(); ++i) {
     const pid_t session = ::getsid(members_[i].pid);
     const bool known = session <= 0 || session == session_ ||
-                       std::find(gathered_sessions_.begin(), next, session) != next;
+                       std::find(adopted_sessions_.begin(), next, session) != next;
     if (!known && descends_from(members_[i].pid, main_)) *next++ = session;
   }
 }

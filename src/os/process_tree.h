@@ -75,7 +75,7 @@ struct TreeSpec {
 
 struct TreeStatus {
   bool main_ended = false;
-  /// No live process remains in COMMAND's session or in a session recorded by gather().
+  /// No live process remains in COMMAND's session or in a session recorded by adopt_descendants().
   bool session_empty = false;
   /// No live descendant remains.
   bool tree_empty = false;
@@ -98,7 +98,7 @@ class ProcessTree {
 
   /// Records the sessions of COMMAND's current descendants. They count as part of its session once
   /// COMMAND has exited.
-  void gather();
+  void adopt_descendants();
 
   /// Reaps exited processes and reports what remains. COMMAND is reaped only after all others.
   TreeStatus tree_status();
@@ -182,8 +182,8 @@ class ProcessTree {
   bool main_reaped_ = false;
   bool killed_ = false;
   std::optional<ChildExit> main_exit_;
-  /// Sessions recorded by gather(); unused entries are 0.
-  std::array<pid_t, 16> gathered_sessions_{};
+  /// Sessions recorded by adopt_descendants(); unused entries are 0.
+  std::array<pid_t, 16> adopted_sessions_{};
   std::array<pid_t, kCapacity> children_;
   std::array<Member, kCapacity> members_;
   std::size_t count_ = 0;

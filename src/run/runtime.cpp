@@ -346,7 +346,7 @@ void Runtime::perform(const core::RunEffect& effect) {
         if (guard_) guard_->forward(request);
       },
       [this](const core::AdoptDescendants&) {
-        if (guard_) guard_->gather();
+        if (guard_) guard_->adopt_descendants();
       },
       [this](const core::EndLeftovers&) {
         if (guard_) guard_->end_leftovers();

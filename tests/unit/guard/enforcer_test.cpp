@@ -119,7 +119,7 @@ TEST_CASE("COMMAND's exit is reported once and finishes a job without leftovers"
 }
 
 TEST_CASE("COMMAND's exit is always reported before the end of the job") {
-  // Poll in a tight loop, so that some exits fall between the two checks in Enforcer::count().
+  // Poll in a tight loop, so that some exits fall between the two checks in Enforcer::reap().
   in_child([] {
     for (int i = 0; i < 500; ++i) {
       Listener listener;
