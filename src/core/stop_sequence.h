@@ -106,6 +106,7 @@ class StopSequence {
   TimePoint wakeup(const Deadlines& deadlines) const;
 
   State state() const { return state_; }
+  Duration grace() const { return grace_; }
   /// Whether only COMMAND's session has to end; false once the whole tree has to be stopped.
   bool ends_session_only() const { return kill_at_.is_never(); }
 

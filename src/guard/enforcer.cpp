@@ -9,8 +9,10 @@
 #include <span>
 #include <utility>
 
+#include "base/assert.h"
 #include "os/child_process.h"
 #include "os/clock.h"
+#include "os/signals.h"
 
 namespace redlock::guard {
 namespace {
@@ -32,6 +34,23 @@ void raise_priority() {
 void try_raise_priority() {
   static const bool allowed = os::is_seccomp_safe(raise_priority);
   if (allowed) raise_priority();
+}
+
+os::Scope scope_of(core::Recipient recipient) {
+  switch (recipient) {
+    case core::Recipient::main:
+    case core::Recipient::main_then_continue:
+      return os::Scope::main;
+    case core::Recipient::session:
+      return os::Scope::session;
+    case core::Recipient::all:
+      return os::Scope::tree;
+  }
+  RR_UNREACHABLE();
+}
+
+bool is_outer_run_stopping() {
+  return (os::pending_signals() & (1U << os::kOuterStopSignal)) != 0;
 }
 
 }  // namespace
@@ -69,18 +88,38 @@ void Enforcer::on_children(TimePoint now) {
   update_status(now);
 }
 
-void Enforcer::forward(const core::Forward& request) {
-  switch (request.to) {
-    case core::Recipient::main:
-      return tree_.signal_main(request.signal);
-    case core::Recipient::main_then_continue:
-      tree_.signal_main(request.signal);
-      return tree_.signal_session(SIGCONT);
-    case core::Recipient::session:
-      return tree_.signal_session(request.signal);
-    case core::Recipient::all:
-      return tree_.signal_all(request.signal);
+void Enforcer::forward(TimePoint now, const core::Forward& request) {
+  const os::Scope scope = scope_of(request.to);
+  const bool is_stop_signal = request.signal == stop_signal_;
+  const bool may_stop = is_stop_signal || core::requests_termination(request.signal);
+
+  if (may_stop && is_outer_run_stopping()) {
+    outer_stop_signal_ = request.signal;
+    // A stop signal such as USR1 is otherwise forwarded only to COMMAND.
+    stop(now, request.signal, request.to == core::Recipient::main ? os::Scope::session : scope);
+    stop_daemons_for_outer_run();
+  } else if (is_stop_signal) {
+    tree_.forward_stop_signal(request.signal, scope);
+    cleanup_until_ = std::max(cleanup_until_, now + sequence_.grace());
+  } else {
+    tree_.signal(request.signal, scope);
   }
+
+  if (request.to == core::Recipient::main_then_continue) tree_.signal(SIGCONT, os::Scope::session);
+}
+
+/// Sends a stop signal that SIGKILL will follow.
+void Enforcer::stop(TimePoint now, int signal, os::Scope scope) {
+  if (cleanup_until_ <= now) tree_.forget_stop_signals();
+  cleanup_until_ = TimePoint::never();
+  tree_.stop(signal, scope);
+}
+
+/// The outer run kills the daemons too, but leaves their stop signal to this guard. A process in
+/// another session gets it only once it is an orphan, because a parent such as su(1) passes it on.
+void Enforcer::stop_daemons_for_outer_run() {
+  const bool has_own_stop = sequence_.state() != core::StopSequence::State::guarding;
+  if (outer_stop_signal_ != 0 && !has_own_stop) tree_.stop(outer_stop_signal_, os::Scope::daemons);
 }
 
 void Enforcer::feed(TimePoint now, const core::StopInput& input) {
@@ -90,15 +129,15 @@ void Enforcer::feed(TimePoint now, const core::StopInput& input) {
         listener_({.type = Event::Type::leftovers, .pids = list_alive(true)});
         break;
       case core::StopEffect::kill_session:
-        tree_.signal_session(SIGKILL);
+        tree_.signal(SIGKILL, os::Scope::session);
         update_status(now);
         break;
       case core::StopEffect::signal_session:
-        tree_.signal_session(stop_signal_);
+        stop(now, stop_signal_, os::Scope::session);
         break;
       case core::StopEffect::signal_tree: {
         try_raise_priority();
-        tree_.signal_all(stop_signal_);
+        stop(now, stop_signal_, os::Scope::tree);
         const Duration lead_time = core::kill_lead_time_for(tree_.listed_count(), kill_margin_);
         static_cast<void>(sequence_.step(now, core::KillLeadTime{lead_time}));
         break;
@@ -173,6 +212,7 @@ void Enforcer::schedule_poll(TimePoint now, const core::TreeStatus& status) {
 void Enforcer::update_status(TimePoint now) {
   const core::TreeStatus status = reap();
   schedule_poll(now, status);
+  if (!status.tree_empty) stop_daemons_for_outer_run();
 
   if (only_daemons_left_ && waits_for_daemons_) return;
   feed(now, status);

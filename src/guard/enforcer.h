@@ -1,5 +1,9 @@
 // Executes a StopSequence: signals, kills and reaps the descendants of this process. Used by the
 // guard, and by the runner if the guard dies.
+//
+// A second stop signal would interrupt a job's cleanup. A stop therefore omits the processes that
+// have received one: in an earlier stop, from an outer run, or forwarded within the grace period.
+// Any other forwarded signal is always sent, because its sender may repeat it on purpose.
 #pragma once
 
 #include <functional>
@@ -35,12 +39,14 @@ class Enforcer {
   void finish_if_ended(TimePoint now);
   /// Call before forwarding a termination signal: see os::ProcessTree::adopt_descendants().
   void adopt_descendants() { tree_.adopt_descendants(); }
-  void forward(const core::Forward& request);
+  void forward(TimePoint now, const core::Forward& request);
 
   TimePoint wakeup(const core::Deadlines& deadlines) const;
   bool finished() const { return sequence_.state() == core::StopSequence::State::over; }
 
  private:
+  void stop(TimePoint now, int signal, os::Scope scope);
+  void stop_daemons_for_outer_run();
   void report_exit();
   void report_daemons();
   core::TreeStatus reap();
@@ -54,6 +60,10 @@ class Enforcer {
   const Listener listener_;
   os::Cgroup* const cgroup_;
   const Duration kill_margin_;
+  /// Until then, a process that has received a stop signal may be cleaning up, and gets no other.
+  TimePoint cleanup_until_ = TimePoint::past();
+  /// The signal with which an outer run is stopping the job, or 0.
+  int outer_stop_signal_ = 0;
   bool exit_reported_ = false;
   bool waits_for_daemons_ = false;
   bool only_daemons_left_ = false;

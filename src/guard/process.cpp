@@ -243,7 +243,7 @@ void Process::read_runner(Enforcer& enforcer, TimePoint now) {
 
     switch (message.type) {
       case Request::Type::signal:
-        enforcer.forward({.signal = message.number, .to = message.to});
+        enforcer.forward(now, {.signal = message.number, .to = message.to});
         break;
       case Request::Type::adopt_descendants:
         enforcer.adopt_descendants();

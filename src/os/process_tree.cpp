@@ -27,6 +27,11 @@ bool has_children() {
   return ::waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) == 0;
 }
 
+/// Also finds the processes that /proc omits with hidepid: those that this user may not inspect.
+bool exists(pid_t pid) {
+  return ::kill(pid, 0) == 0 || errno == EPERM;
+}
+
 /// Reaps `child` if it is a zombie, and returns whether it was.
 bool reap_if_exited(pid_t child) {
   return ::waitpid(child, nullptr, WNOHANG) == child;
@@ -99,13 +104,21 @@ pid_t ProcessTree::own_group() const {
   return group == group_ || group == main_ ? group : 0;
 }
 
-/// Whether signalling all of `group` first would keep the order of deliver_in_order().
+/// Whether all of `group` can be signalled before the other members.
 bool ProcessTree::can_signal_first(pid_t group) {
-  return std::ranges::none_of(members(), [group](const Member& member) {
-    if (!member.selected || !member.is_parent) return false;
+  bool keeps_order = true;
+  bool has_hidden_member = false;
+  for (const Member& member : members()) {
     const pid_t actual = ::getpgid(member.pid);
-    return member.deferred || (actual >= 0 && actual != group);
-  });
+    if (actual == group && !member.selected) return false;
+    if (actual == group && member.hidden) has_hidden_member = true;
+
+    const bool is_outside = actual >= 0 && actual != group;
+    if (member.selected && member.is_parent && (member.deferred || is_outside)) keeps_order = false;
+  }
+
+  // Give up the order of deliver_in_order() if nothing else can reach a hidden member's children.
+  return keeps_order || has_hidden_member;
 }
 
 bool ProcessTree::in_session(pid_t pid) const {
@@ -221,13 +234,17 @@ bool ProcessTree::identify(Member& member) {
   const ProcessStat stat = process_stat(member.pid);
   // Keep the previous result if /proc is unreadable. Skipping a parent would break invariant (1).
   if (failed_read_count() != failures) return member.identified;
-  if (member.identified) return stat.state != 0 && stat.start_time == member.start_time;
+
+  const bool hidden = stat.state == 0 && exists(member.pid);
+  if (member.identified) return hidden || (stat.state != 0 && stat.start_time == member.start_time);
 
   const Member& parent = *member.parent;
   const bool is_parent_ours = parent.identified || parent.parent == nullptr;
-  member.identified = (is_parent_ours && stat.parent == parent.pid) || stat.parent == ::getpid();
+  const bool has_listed_parent = hidden || stat.parent == parent.pid;
+  member.identified = (is_parent_ours && has_listed_parent) || stat.parent == ::getpid();
   member.start_time = stat.start_time;
   member.stopped = stat.state == 'T';
+  member.hidden = hidden;
   return member.identified;
 }
 
@@ -304,14 +321,67 @@ void ProcessTree::defer_ancestors_of_stopped_members() {
   }
 }
 
+/// The parent of `member` must already be marked as selected or not.
+bool ProcessTree::is_in_scope(const Member& member, Scope scope) const {
+  switch (scope) {
+    case Scope::main:
+      return member.pid == main_;
+    case Scope::session:
+      return in_session(member.pid);
+    case Scope::daemons:
+      if (member.parent != nullptr) return member.parent->selected;
+      return member.pid != main_ && ::getsid(member.pid) != session_;
+    case Scope::tree:
+      return true;
+  }
+  RR_UNREACHABLE();
+}
+
 /// Lists the tree, and decides which members get a signal and in which order.
-void ProcessTree::list_recipients(bool session_only) {
+void ProcessTree::list_recipients(Scope scope) {
   list_and_identify();
   mark_parents();
   mark_nested_runs();
   defer_ancestors_of_stopped_members();
 
-  for (Member& member : members()) member.selected = !session_only || in_session(member.pid);
+  for (Member& member : members()) member.selected = is_in_scope(member, scope);
+}
+
+/// A nested run forwards the signal to its tree itself.
+void ProcessTree::deselect_nested_runs() {
+  for (Member& member : members()) {
+    if (member.nested) member.selected = false;
+  }
+}
+
+/// A process that has started since the last stop signal takes its state from its parent. If it is
+/// already an orphan, it counts as a cleanup that runs in the background.
+void ProcessTree::recall_stop_signals() {
+  const auto records = std::span(stop_records_).first(stop_record_count_);
+  for (Member& member : members()) {
+    const auto record = std::ranges::lower_bound(records, member.pid, {}, &StopRecord::pid);
+    if (record != records.end() && record->pid == member.pid) {
+      member.has_stop_signal = record->has_stop_signal;
+    } else {
+      member.has_stop_signal =
+          member.parent != nullptr ? member.parent->has_stop_signal : !records.empty();
+    }
+  }
+}
+
+void ProcessTree::record_stop_signals() {
+  stop_record_count_ = 0;
+  for (const Member& member : members())
+    stop_records_[stop_record_count_++] = {member.pid, member.has_stop_signal || member.selected};
+  std::ranges::sort(std::span(stop_records_).first(stop_record_count_), {}, &StopRecord::pid);
+}
+
+/// Notifies only the outermost guards. Each notifies those in its own tree when it stops that.
+void ProcessTree::notify_nested_guards() {
+  for (Member& member : members()) {
+    const bool is_in_nested_run = member.parent != nullptr && member.parent->nested;
+    if (member.nested && !is_in_nested_run) deliver(member, kOuterStopSignal);
+  }
 }
 
 /// Signals all parents before any process without children. In a pipeline, the death of one step
@@ -356,15 +426,7 @@ void ProcessTree::deliver_in_order(int signal) {
 
 /// If the order permits, signals COMMAND's process group with one kill(), which cannot race with
 /// fork. All other members are signalled individually.
-void ProcessTree::signal_members(int signal, bool session_only) {
-  if (signal == SIGKILL) return kill_members(session_only);
-
-  list_recipients(session_only);
-  // Nested runs forward the signal to their trees themselves, except for SIGSTOP and SIGCONT.
-  for (Member& member : members()) {
-    if (member.nested && signal != SIGSTOP && signal != SIGCONT) member.selected = false;
-  }
-
+void ProcessTree::signal_selected(int signal) {
   const pid_t group = own_group();
   if (group == 0 || !can_signal_first(group)) return deliver_in_order(signal);
 
@@ -376,14 +438,53 @@ void ProcessTree::signal_members(int signal, bool session_only) {
   if (signal != SIGSTOP) ::kill(-group, SIGCONT);
 }
 
+void ProcessTree::signal(int signal, Scope scope) {
+  if (scope == Scope::main) return signal_main(signal);
+  if (signal == SIGKILL) return kill_members(scope);
+
+  list_recipients(scope);
+  // A nested run cannot forward SIGSTOP, nor can it undo that.
+  if (signal != SIGSTOP && signal != SIGCONT) deselect_nested_runs();
+  signal_selected(signal);
+}
+
+void ProcessTree::forward_stop_signal(int signal, Scope scope) {
+  list_recipients(scope);
+  recall_stop_signals();
+  send_stop_signal(signal, scope);
+}
+
+void ProcessTree::stop(int signal, Scope scope) {
+  if (signal == SIGKILL) return kill_members(scope);
+
+  list_recipients(scope);
+  recall_stop_signals();
+  for (Member& member : members()) {
+    if (member.has_stop_signal) member.selected = false;
+  }
+
+  // This must precede the signal to their runners, which those pass on to the guards.
+  notify_nested_guards();
+  send_stop_signal(signal, scope);
+}
+
+/// Signals the selected members, and records that.
+void ProcessTree::send_stop_signal(int signal, Scope scope) {
+  deselect_nested_runs();
+  record_stop_signals();
+
+  if (scope != Scope::main) return signal_selected(signal);
+  if (std::ranges::any_of(members(), &Member::selected)) signal_main(signal);
+}
+
 /// Stops only COMMAND's process group and the guards of nested runs beforehand. Any other group
 /// with a stopped member would get SIGHUP and SIGCONT from the kernel once we kill its parent, and
 /// a script that traps SIGHUP would then continue without its child.
-void ProcessTree::kill_members(bool session_only) {
+void ProcessTree::kill_members(Scope scope) {
   // Stop the process group first, because a fork storm would slow down the listing.
   const pid_t group = own_group();
   if (group != 0) ::kill(-group, SIGSTOP);
-  list_recipients(session_only);
+  list_recipients(scope);
 
   // A guard whose runner dies signals its tree, which would interrupt a step of a script's cleanup.
   const auto signal_nested_guards = [this](int signal) {
@@ -400,11 +501,11 @@ void ProcessTree::kill_members(bool session_only) {
   if (group != 0) ::kill(-group, SIGKILL);
 
   // The guards outside the session have survived, and still have to stop their daemons.
-  if (session_only) signal_nested_guards(SIGCONT);
+  if (scope == Scope::session) signal_nested_guards(SIGCONT);
 }
 
 int ProcessTree::kill_all() {
-  if (!std::exchange(killed_, true)) kill_members(false);
+  if (!std::exchange(killed_, true)) kill_members(Scope::tree);
 
   // Kill the process group with one call, which a concurrently forked child cannot escape.
   if (const pid_t group = own_group(); group != 0) ::kill(-group, SIGKILL);
@@ -534,9 +635,7 @@ bool ProcessTree::only_foreign_children_left() {
 
 bool ProcessTree::is_alive(pid_t pid) const {
   const ProcessStat stat = process_stat(pid);
-  if (stat.state != 0) return stat.alive();
-  // With hidepid, /proc omits other users' processes, so fall back to kill().
-  return ::kill(pid, 0) == 0 || errno == EPERM;
+  return stat.state != 0 ? stat.alive() : exists(pid);
 }
 
 /// Whether one listing finds the session empty. A child of this process that has only just

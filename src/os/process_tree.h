@@ -10,10 +10,12 @@
 // (2) No process outside the tree is signalled, even if a PID is reused. The PID of a direct child
 //     is reserved until this process reaps it. COMMAND is reaped last, which also reserves its
 //     process group ID. Other descendants are identified by their start time, which survives
-//     reparenting, and signalled through a pidfd.
+//     reparenting, and signalled through a pidfd. The exception is one that /proc hides
+//     (hidepid): its PID is trusted from the listing until the signal.
 // (3) Processes that cannot be listed count as alive.
 #pragma once
 
+#include <signal.h>
 #include <sys/types.h>
 
 #include <array>
@@ -81,17 +83,33 @@ struct TreeStatus {
   bool tree_empty = false;
 };
 
+/// The recipients of a signal.
+enum class Scope {
+  main,     ///< COMMAND
+  session,  ///< the processes of its session
+  daemons,  ///< the orphans that have left that session, and their descendants
+  tree,     ///< all descendants
+};
+
+/// Tells the guard of a nested run that the outer run is stopping its job. The guard blocks this
+/// signal, so it stays pending there. Any other process ignores it by default.
+inline constexpr int kOuterStopSignal = SIGURG;
+
 class ProcessTree {
  public:
   /// This process must still be in the session in which it has started COMMAND.
   explicit ProcessTree(const TreeSpec& spec);
 
-  /// Signals COMMAND. SIGCONT is sent only if COMMAND is stopped, so as not to trigger its handler.
-  void signal_main(int signal);
-  /// Send `signal` once to each process of COMMAND's session or of the whole tree, followed by
-  /// SIGCONT so that stopped processes can handle it.
-  void signal_session(int signal) { signal_members(signal, true); }
-  void signal_all(int signal) { signal_members(signal, false); }
+  /// Sends `signal` to each process in `scope`. Unless that is only COMMAND, SIGCONT follows, so
+  /// that stopped processes can handle it. COMMAND alone gets SIGCONT only if it is stopped.
+  void signal(int signal, Scope scope);
+  /// Like signal(), and records that the recipients have received a stop signal.
+  void forward_stop_signal(int signal, Scope scope);
+  /// Like forward_stop_signal(), but omits the processes that have received one, and those that
+  /// they have started since, such as the steps of a cleanup.
+  void stop(int signal, Scope scope);
+  /// Makes the next stop() reach every process in its scope.
+  void forget_stop_signals() { stop_record_count_ = 0; }
   /// Sends one round of SIGKILL; concurrently forked processes may survive until the next. Returns
   /// the number of processes for which permission was denied.
   int kill_all();
@@ -108,7 +126,7 @@ class ProcessTree {
   const std::optional<ChildExit>& main_exit() const { return main_exit_; }
   /// COMMAND's state change since the last call: the stop signal, 0 if continued, nullopt if none.
   std::optional<int> main_stop_changed();
-  /// The number of processes listed by the immediately preceding signal_session() or signal_all().
+  /// The number of processes listed for the immediately preceding signal.
   std::size_t listed_count() const { return count_; }
 
   /// Writes up to `capacity` PIDs of live processes and returns their number.
@@ -125,12 +143,20 @@ class ProcessTree {
     std::uint64_t start_time;
     bool identified;
     bool stopped;
+    bool hidden;  ///< it exists, but /proc shows neither it nor its children
 
     // Set by list_recipients().
     bool is_parent;  ///< it has children, or is COMMAND
     bool nested;     ///< the guard of a nested run, or a descendant of one
     bool deferred;   ///< it is stopped at first, and signalled after its descendants
     bool selected;   ///< deliver_in_order() signals it
+
+    bool has_stop_signal;  ///< set by recall_stop_signals()
+  };
+  /// A process that was listed for the last stop signal.
+  struct StopRecord {
+    pid_t pid;
+    bool has_stop_signal;
   };
   // The most processes in one listing. The rest of a larger tree gets only the signals for
   // COMMAND's process group, and the later rounds of SIGKILL.
@@ -144,16 +170,23 @@ class ProcessTree {
   template <class Visit>
   void walk(const Visit& visit);
   void list_all();
+  void signal_main(int signal);
   void list_and_identify();
   void mark_parents();
   void mark_nested_runs();
   void defer_ancestors_of_stopped_members();
-  void list_recipients(bool session_only);
+  bool is_in_scope(const Member& member, Scope scope) const;
+  void list_recipients(Scope scope);
+  void deselect_nested_runs();
+  void recall_stop_signals();
+  void record_stop_signals();
+  void notify_nested_guards();
   void signal_parents_first(int signal);
   void continue_children_first(int deferred_signal);
   void deliver_in_order(int signal);
-  void signal_members(int signal, bool session_only);
-  void kill_members(bool session_only);
+  void signal_selected(int signal);
+  void send_stop_signal(int signal, Scope scope);
+  void kill_members(Scope scope);
   bool is_nested_guard(const Member& member) const;
   pid_t own_group() const;
   bool can_signal_first(pid_t group);
@@ -187,6 +220,9 @@ class ProcessTree {
   std::array<pid_t, kCapacity> children_;
   std::array<Member, kCapacity> members_;
   std::size_t count_ = 0;
+  /// Sorted by PID.
+  std::array<StopRecord, kCapacity> stop_records_;
+  std::size_t stop_record_count_ = 0;
 };
 
 /// The number of descendants of `ancestor`; 0 without CONFIG_PROC_CHILDREN. Allocates.

@@ -111,20 +111,22 @@ void expect_counts(bool own_group, const Send& send, const std::string& expected
   end_all(tree);
 }
 
-TEST_CASE("signal_main signals only the main process") {
+TEST_CASE("Scope::main selects only the main process") {
   for (const bool own_group : {false, true}) {
     CAPTURE(own_group);
     in_child([own_group] {
-      expect_counts(own_group, [](ProcessTree& tree) { tree.signal_main(kCounted); }, "10000");
+      expect_counts(
+          own_group, [](ProcessTree& tree) { tree.signal(kCounted, Scope::main); }, "10000");
     });
   }
 }
 
-TEST_CASE("signal_session signals each process in the session once, in any process group") {
+TEST_CASE("Scope::session selects each process in the session once, in any process group") {
   for (const bool own_group : {false, true}) {
     CAPTURE(own_group);
     in_child([own_group] {
-      expect_counts(own_group, [](ProcessTree& tree) { tree.signal_session(kCounted); }, "11101");
+      expect_counts(
+          own_group, [](ProcessTree& tree) { tree.signal(kCounted, Scope::session); }, "11101");
     });
   }
 }
@@ -132,29 +134,30 @@ TEST_CASE("signal_session signals each process in the session once, in any proce
 TEST_CASE("repeated signals to the job are all delivered") {
   in_child([] {
     const auto thrice = [](ProcessTree& tree) {
-      for (int i = 0; i < 3; ++i) tree.signal_session(kCounted);
+      for (int i = 0; i < 3; ++i) tree.signal(kCounted, Scope::session);
     };
     expect_counts(false, thrice, "33303");
   });
 }
 
-TEST_CASE("signal_all signals every descendant once, in any session") {
+TEST_CASE("Scope::tree selects every descendant once, in any session") {
   for (const bool own_group : {false, true}) {
     CAPTURE(own_group);
     in_child([own_group] {
-      expect_counts(own_group, [](ProcessTree& tree) { tree.signal_all(kCounted); }, "11111");
+      expect_counts(
+          own_group, [](ProcessTree& tree) { tree.signal(kCounted, Scope::tree); }, "11111");
     });
   }
 }
 
-TEST_CASE("signal_session still works after the main process has exited") {
+TEST_CASE("Scope::session still works after the main process has exited") {
   in_child([] {
     const test::Shared<Members> members;
     ProcessTree tree({.main = start_members(*members, false)});
     (*members)[kMain].last = 1;  // it is killed and cannot acknowledge
-    tree.signal_main(SIGKILL);
+    tree.signal(SIGKILL, Scope::main);
     EXPECT_IN_CHILD(wait_until([&] { return tree.tree_status().main_ended; }));
-    tree.signal_session(kCounted);
+    tree.signal(kCounted, Scope::session);
     EXPECT_IN_CHILD(counts(*members) == "01101");
     end_all(tree);
   });
@@ -168,9 +171,9 @@ TEST_CASE("nothing outside the tree gets a signal") {
     ::sigaddset(&counted, kCounted);
     ::sigprocmask(SIG_BLOCK, &counted, nullptr);
     ProcessTree tree({.main = start_members(*members, false)});
-    tree.signal_session(kCounted);
-    tree.signal_all(kCounted);
-    tree.signal_main(kCounted);
+    tree.signal(kCounted, Scope::session);
+    tree.signal(kCounted, Scope::tree);
+    tree.signal(kCounted, Scope::main);
     sigset_t pending;
     ::sigpending(&pending);
     EXPECT_IN_CHILD(::sigismember(&pending, kCounted) == 0);

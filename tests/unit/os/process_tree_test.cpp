@@ -116,7 +116,7 @@ TEST_CASE("the exit status or signal of the main process is reported") {
     CAPTURE(signal);
     in_child([signal] {
       ProcessTree tree({.main = fork_and_run(sleep_forever)});
-      tree.signal_main(signal);
+      tree.signal(signal, Scope::main);
       EXPECT_IN_CHILD(wait_for_status(tree, [](const auto& c) { return c.main_ended; }));
       EXPECT_IN_CHILD(tree.main_exit() && tree.main_exit()->signalled);
       EXPECT_IN_CHILD(tree.main_exit() && tree.main_exit()->value == signal);
@@ -243,7 +243,7 @@ TEST_CASE("a session created by the main process belongs to the job") {
     state->go = true;
     EXPECT_IN_CHILD(wait_for_status(tree, [](const auto& c) { return c.main_ended; }));
     EXPECT_IN_CHILD(!tree.tree_status().session_empty);
-    tree.signal_session(SIGKILL);
+    tree.signal(SIGKILL, Scope::session);
     EXPECT_IN_CHILD(wait_for_status(tree, [](const auto& c) { return c.session_empty; }));
     EXPECT_IN_CHILD(is_gone(state->pids[0]));
     EXPECT_IN_CHILD(!is_gone(state->pids[1]));
@@ -258,7 +258,7 @@ TEST_CASE("a tree without a main process can be listed and killed") {
     ProcessTree tree({});
     const TreeStatus status = tree.tree_status();
     EXPECT_IN_CHILD(status.main_ended && !status.tree_empty);
-    tree.signal_main(SIGKILL);
+    tree.signal(SIGKILL, Scope::main);
     EXPECT_IN_CHILD(list_alive(tree).size() == 2);
     EXPECT_IN_CHILD(kill_until_empty(tree));
     EXPECT_IN_CHILD(!tree.main_exit());
@@ -271,8 +271,8 @@ TEST_CASE("signalling an empty tree does nothing") {
     ProcessTree tree({});
     EXPECT_IN_CHILD(tree.tree_status().tree_empty);
     EXPECT_IN_CHILD(tree.tree_status().session_empty);
-    tree.signal_session(SIGKILL);
-    tree.signal_all(SIGKILL);
+    tree.signal(SIGKILL, Scope::session);
+    tree.signal(SIGKILL, Scope::tree);
     EXPECT_IN_CHILD(tree.kill_all() == 0);
   });
 }
@@ -284,8 +284,8 @@ TEST_CASE("the main process and its group are not signalled after it is reaped")
     EXPECT_IN_CHILD(wait_for_status(tree, [](const auto& c) { return c.tree_empty; }));
     EXPECT_IN_CHILD(is_gone(main));
     // An accidental kill(-1) or kill(0) would kill the test.
-    tree.signal_main(SIGKILL);
-    tree.signal_session(SIGKILL);
+    tree.signal(SIGKILL, Scope::main);
+    tree.signal(SIGKILL, Scope::session);
     EXPECT_IN_CHILD(tree.kill_all() == 0);
   });
 }
