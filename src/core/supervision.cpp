@@ -210,6 +210,7 @@ void Supervision::on(const MaxRunReached&) {
   if (!has_command()) return;
   max_run_reached_ = true;
   max_run_at_ = now_;
+  kill_noticed_at_ = TimePoint::never();
   if (state_ == State::running) state_ = State::stopping;
 }
 
@@ -229,10 +230,16 @@ void Supervision::on(const Tick&) {
   if (!has_command()) return;
   if (state_ == State::running && pending_.until <= now_) perform_pending();
 
+  if (unnoticed_kill_at() <= now_) kill_noticed_at_ = now_;
   if (guard_overdue_at() <= now_) {
     guard_killed_ = true;
     effects_.emplace_back(KillGuard{});
   }
+}
+
+TimePoint Supervision::unnoticed_kill_at() const {
+  if (!has_command() || !started_ || !kill_noticed_at_.is_never()) return TimePoint::never();
+  return std::min(requested_kill_at_, max_run_at_ + config_.timing.kill_after);
 }
 
 /// The guard gets half of the kill margin after the lease's kill deadline, and the runner the other
@@ -241,9 +248,8 @@ TimePoint Supervision::guard_overdue_at() const {
   if (!has_command() || guard_killed_ || state_ == State::killing) return TimePoint::never();
   if (!started_) return std::min(start_by_, deadlines_.stop);
 
-  const TimePoint kill = std::min(requested_kill_at_, max_run_at_ + config_.timing.kill_after);
   return std::min(deadlines_.kill + config_.timing.kill_margin / 2,
-                  kill + config_.timing.kill_margin + kGuardTimeout);
+                  kill_noticed_at_ + config_.timing.kill_margin + kGuardTimeout);
 }
 
 /// The sender of the signal, such as a shutdown, is waiting. It should not have to wait for the
@@ -299,7 +305,7 @@ void Supervision::finish(Verdict verdict) {
 
 TimePoint Supervision::wakeup() const {
   const TimePoint pending = state_ == State::running ? pending_.until : TimePoint::never();
-  return std::min({guard_overdue_at(), pending, abandon_at()});
+  return std::min({unnoticed_kill_at(), guard_overdue_at(), pending, abandon_at()});
 }
 
 // --- signals and job control ---------------------------------------------------------------------

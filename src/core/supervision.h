@@ -210,6 +210,8 @@ class Supervision {
   };
 
   bool has_command() const;
+  /// When SIGKILL is due for --max-run or a forwarded signal; never() once that has been noticed.
+  TimePoint unnoticed_kill_at() const;
   /// When a guard that has not reported the end of the processes is to be killed.
   TimePoint guard_overdue_at() const;
   /// When the release is abandoned because of a first signal; never() without one.
@@ -249,6 +251,9 @@ class Supervision {
   bool ended_under_lease_ = false;
   /// The kill deadline set by a forwarded signal.
   TimePoint requested_kill_at_ = TimePoint::never();
+  /// When the runner saw that SIGKILL was due. The guard's timeout counts from then, because
+  /// whatever has delayed the runner, such as `docker pause`, may have delayed the guard too.
+  TimePoint kill_noticed_at_ = TimePoint::never();
   bool guard_killed_ = false;  ///< KillGuard was emitted
 
   // Signals and job control.

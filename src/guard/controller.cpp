@@ -326,15 +326,14 @@ void Controller::check_exec(TimePoint now) {
   }
   check_exec_at_ = now + kExecCheckInterval;
 
-  // Send no SIGCONT while the guard has an unread message. It may say that the exec has succeeded,
-  // and a COMMAND that was stopped after its exec must stay stopped.
-  pollfd link{link_.get(), POLLIN, 0};
-  if (::poll(&link, 1, 0) != 0) return;
-
   std::array<pid_t, 4> children{};
   const std::size_t found = os::children_of(pid_, children.data(), children.size());
   for (std::size_t i = 0; i < found; ++i) {
     if (os::process_stat(children[i]).state != 'T') continue;
+    // A COMMAND that was stopped after its exec must stay stopped, even if the guard has not
+    // reported the start yet. Until the exec, it has the name of the guard.
+    if (!os::has_name(children[i], spec_.joined ? kJoinedName : kProcessName)) continue;
+
     continued_at_start_ = true;
     ::kill(children[i], SIGCONT);
   }

@@ -8,7 +8,6 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstddef>
-#include <cstring>
 #include <memory>
 #include <ranges>
 #include <utility>
@@ -43,14 +42,6 @@ std::vector<pid_t> children_except(std::span<const pid_t> ours) {
   children.resize(children_of(::getpid(), children.data(), children.size()));
   for (const pid_t pid : ours) std::erase(children, pid);
   return children;
-}
-
-/// Whether the process is called `expected`; false if that is nullptr.
-bool has_name(pid_t pid, const char* expected) {
-  if (expected == nullptr) return false;
-  char name[16];
-  process_name(pid, name);
-  return std::strcmp(name, expected) == 0;
 }
 
 }  // namespace

@@ -248,4 +248,11 @@ void process_name(pid_t pid, char (&name)[16]) {
   name[length] = '\0';
 }
 
+bool has_name(pid_t pid, const char* expected) {
+  if (expected == nullptr) return false;
+  char name[16];
+  process_name(pid, name);
+  return std::strcmp(name, expected) == 0;
+}
+
 }  // namespace redlock::os

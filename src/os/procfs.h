@@ -118,4 +118,7 @@ std::uint64_t pending_signals_of(pid_t pid);
 /// Writes the process's name (at most 15 bytes and a NUL) to `name`.
 void process_name(pid_t pid, char (&name)[16]);
 
+/// Whether the process is called `expected`; false if that is nullptr.
+bool has_name(pid_t pid, const char* expected);
+
 }  // namespace redlock::os
