@@ -16,6 +16,7 @@
 
 #include "base/json.h"
 #include "base/printable.h"
+#include "base/secrets.h"
 
 namespace redlock {
 namespace {
@@ -69,8 +70,8 @@ std::string sanitize(std::string_view text) {
 
 }  // namespace
 
-Log::Log(std::string prefix, LogLevel max_level)
-    : prefix_(std::move(prefix)), max_level_(max_level), to_journal_(is_journal(STDERR_FILENO)) {
+Log::Log(std::string_view prefix, LogLevel max_level)
+    : prefix_(mask_secrets(prefix)), max_level_(max_level), to_journal_(is_journal(STDERR_FILENO)) {
   prefix_ += ": ";
   if (to_journal_) prefix_.erase(0, prefix_.find(": ") + 2);
 }
@@ -87,8 +88,8 @@ Log::~Log() {
 }
 
 void Log::enable_json(const std::string& name, const std::string& occurrence) {
-  name_ = name;
-  occurrence_ = occurrence;
+  name_ = mask_secrets(name);
+  occurrence_ = mask_secrets(occurrence);
 }
 
 /// Formats a log line as a JSON object. Halves `text` until the object fits kMaxLineBytes.
@@ -114,8 +115,8 @@ std::string Log::format_json(LogLevel level, std::string_view text) const {
 std::string Log::format_line(LogLevel level, std::string_view text) const {
   static constexpr const char* kSyslogPriorities[] = {"<3>", "<4>", "<6>", "<7>"};
   std::string line = to_journal_ ? kSyslogPriorities[static_cast<std::size_t>(level)] : "";
-  const std::string content = name_ ? format_json(level, text) : prefix_ + std::string(text);
-  line += sanitize(content);
+  const std::string masked = mask_secrets(text);
+  line += sanitize(name_ ? format_json(level, masked) : prefix_ + masked);
 
   const std::size_t room = kMaxLineBytes - 1 - (status_shown_ ? kClearLine.size() : 0);
   line.resize(std::min(line.size(), room));
@@ -167,7 +168,7 @@ void Log::show_status(std::string_view text) {
 
   std::string line(kClearLine);
   if (!text.empty()) {
-    std::string shown = sanitize(prefix_ + std::string(text));
+    std::string shown = sanitize(prefix_ + mask_secrets(text));
     const std::size_t width = known ? window.ws_col - 1U : 79U;
     if (shown.size() > width) {
       // Truncate at a comma if possible, so that no value is shown partially.

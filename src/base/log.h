@@ -1,5 +1,6 @@
 // Logging to stderr that never delays a lease renewal. If stderr is full, as when COMMAND writes
 // faster than its reader reads, errors are kept for later. Other lines are dropped and counted.
+// Every line is passed through mask_secrets().
 #pragma once
 
 #include <deque>
@@ -20,7 +21,7 @@ class Log {
  public:
   /// Lines start with `prefix` ("PROGRAM" or "PROGRAM: LOCK") and a colon. If stderr is the journal
   /// (see JOURNAL_STREAM in systemd.exec(5)), a syslog priority replaces the program name.
-  Log(std::string prefix, LogLevel max_level);
+  Log(std::string_view prefix, LogLevel max_level);
   /// Writes the errors that were kept, and waits up to 10 s for stderr to accept them. The lock
   /// must therefore be released first.
   ~Log();

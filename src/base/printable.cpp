@@ -4,9 +4,12 @@
 
 #include <cstdint>
 
-namespace redlock {
+#include "base/secrets.h"
 
-std::string printable(std::string_view text, std::size_t limit) {
+namespace redlock {
+namespace {
+
+std::string escape_and_truncate(std::string_view text, std::size_t limit) {
   constexpr std::string_view kEllipsis = "...";
   std::string result;
   std::size_t cut = 0;  // where the ellipsis would go
@@ -24,6 +27,15 @@ std::string printable(std::string_view text, std::size_t limit) {
     text.remove_prefix(length);
   }
   return result;
+}
+
+}  // namespace
+
+std::string printable(std::string_view text, std::size_t limit) {
+  std::string whole = escape_and_truncate(text, SIZE_MAX);
+  if (whole.size() <= limit) return whole;
+  // Mask secrets now, because Log would not recognize one whose end is cut off.
+  return escape_and_truncate(mask_secrets(text), limit);
 }
 
 std::string printable(Duration duration) {

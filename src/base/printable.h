@@ -11,7 +11,7 @@
 namespace redlock {
 
 /// Escapes control characters and invalid UTF-8 as \xNN. A result longer than `limit` bytes is
-/// truncated to fit, including a trailing "...".
+/// truncated to fit, including a trailing "...", and its secrets are masked.
 std::string printable(std::string_view text, std::size_t limit = 200);
 
 /// Rounds to milliseconds: `2s` for whole seconds, otherwise `1500ms`.

@@ -10,6 +10,7 @@
 
 #include "base/json.h"
 #include "base/printable.h"
+#include "base/secrets.h"
 #include "check/check.h"
 #include "inspect/output.h"
 #include "report/table.h"
@@ -25,7 +26,7 @@ std::string text_of(const std::vector<Finding>& findings) {
   for (const Finding& finding : findings) {
     const char* const grade = kGrades[static_cast<std::size_t>(finding.severity)];
     const std::string first = fmt::format("  {:<4}  {:<11}  ", grade, finding.category);
-    std::string lines = report::wrap(first, finding.text);
+    std::string lines = report::wrap(first, mask_secrets(finding.text));
     lines.replace(2, std::string_view(grade).size(),
                   report::colourize(grade, finding.severity, coloured));
     text += lines;
@@ -37,7 +38,7 @@ std::string finding_json(const Finding& finding) {
   return JsonObject()
       .text("grade", kGrades[static_cast<std::size_t>(finding.severity)])
       .text("about", finding.category)
-      .text("text", finding.text)
+      .text("text", mask_secrets(finding.text))
       .done();
 }
 

@@ -6,8 +6,8 @@
 
 #include "base/duration.h"
 #include "base/files.h"
+#include "base/secrets.h"
 #include "base/text.h"
-#include "redis/url.h"
 #include "store/keys.h"
 
 namespace redlock::cli {
@@ -101,6 +101,17 @@ std::string tls_value(Settings& settings, Value value) {
   return value.text;
 }
 
+/// Like tls_value(), for an option that names a file or directory.
+std::string tls_path(Settings& settings, Value value) {
+  settings.tls_paths.push_back(value);
+  return tls_value(settings, value);
+}
+
+void store_key(Settings& settings, Value value) {
+  settings.tls_paths.push_back(value);
+  settings.servers.tls.key = value.text;
+}
+
 /// An absolute path for a report file, which is written after the runner has changed directory and
 /// closed its inherited descriptors.
 std::string report_path(Value value) {
@@ -153,8 +164,8 @@ void store_note(Settings& settings, Value value) {
     value.reject(
         "the text is missing before the next option; if it comes from a variable, quote it");
 
-  // Hide URL passwords in the note, because CI systems put access tokens into repository URLs.
-  settings.lock.note = redis::redact_url_passwords(value.text);
+  // Mask secrets in the note, because CI systems put access tokens into repository URLs.
+  settings.lock.note = mask_secrets(value.text);
 }
 
 template <Information information>
@@ -258,13 +269,12 @@ constexpr Option kOptions[] = {
      [](Settings& s, Value v) { s.servers.wait_replicas = v.integer(0, 1000); }, kSafeguard},
 
     {kTls, "--cacert", "FILE", "trust the CAs in FILE instead of the system's",
-     [](Settings& s, Value v) { s.servers.tls.ca_file = tls_value(s, v); }},
+     [](Settings& s, Value v) { s.servers.tls.ca_file = tls_path(s, v); }},
     {kTls, "--cacertdir", "DIR", "trust the CAs in the hashed directory DIR",
-     [](Settings& s, Value v) { s.servers.tls.ca_directory = tls_value(s, v); }},
+     [](Settings& s, Value v) { s.servers.tls.ca_directory = tls_path(s, v); }},
     {kTls, "--cert", "FILE", "client certificate",
-     [](Settings& s, Value v) { s.servers.tls.certificate = tls_value(s, v); }},
-    {kTls, "--key", "FILE", "private key of the client certificate",
-     [](Settings& s, Value v) { s.servers.tls.key = v.text; }},
+     [](Settings& s, Value v) { s.servers.tls.certificate = tls_path(s, v); }},
+    {kTls, "--key", "FILE", "private key of the client certificate", store_key},
     {kTls, "--sni", "HOST", "server name to send and verify [the URL's host]",
      [](Settings& s, Value v) { s.servers.tls.server_name = tls_value(s, v); }},
     {kTls, "--insecure", "", "do not verify the server's TLS certificate",

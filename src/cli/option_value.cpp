@@ -1,14 +1,15 @@
 #include "cli/option_value.h"
 
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include <algorithm>
 
 #include "base/duration.h"
+#include "base/secrets.h"
 #include "base/text.h"
 #include "cli/options.h"
 #include "os/signals.h"
-#include "redis/url.h"
 
 namespace redlock::cli {
 
@@ -23,7 +24,15 @@ void OptionValue::reject(std::string_view reason) const {
 
 std::string OptionValue::invalid(std::string_view kind) const {
   if (origin == Origin::file) return fmt::format("invalid {}", kind);
-  return fmt::format("invalid {} '{}'", kind, redis::redact_url_passwords(text));
+  return fmt::format("invalid {} '{}'", kind, text);
+}
+
+void OptionValue::reject_file_content() const {
+  if (!resembles_file_content(text) || ::access(text.c_str(), F_OK) == 0) return;
+  fail(source +
+           " must name a file, but seems to hold the content of one, which is not shown; write "
+           "it to a file, and specify the path",
+       config::kExitConfig);
 }
 
 bool OptionValue::boolean() const {

@@ -29,9 +29,12 @@ struct OptionValue {
   bool is_preset() const { return origin != Origin::command_line; }
   /// Fails with `source` and `reason`. The exit status is 78 for the file, otherwise 64.
   [[noreturn]] void reject(std::string_view reason) const;
-  /// The start of a reason: "invalid KIND 'TEXT'", without URL passwords. Text from the file is
-  /// omitted, because a mistyped line can have a password anywhere; `source` locates it.
+  /// The start of a reason: "invalid KIND 'TEXT'". Text from the file is omitted, because
+  /// a mistyped line can have a password anywhere; `source` locates it.
   std::string invalid(std::string_view kind) const;
+  /// For an option that names a file: fails with status 78 if the text seems to be the content
+  /// instead, which an error about the missing file would show.
+  void reject_file_content() const;
 
   bool boolean() const;
   /// `hint` is appended to a syntax error.

@@ -10,6 +10,7 @@
 #include "base/assert.h"
 #include "base/duration.h"
 #include "base/printable.h"
+#include "base/secrets.h"
 #include "base/text.h"
 #include "base/wall_time.h"
 #include "cli/command_line.h"
@@ -34,8 +35,7 @@ void report_overridden(Settings& settings, const Option& option,
        fmt::format(
            "{0} '{1}' is ignored, because only the last {0} ('{2}') applies; use a separate "
            "command line for each",
-           option.name(), printable(redis::redact_url_passwords(lost->text)),
-           printable(redis::redact_url_passwords(last)))});
+           option.name(), printable(lost->text), printable(last))});
 }
 
 /// Reports a duration with the unit M, which means months but is usually a mistake for minutes.
@@ -124,6 +124,7 @@ void store_with_presets(Settings& settings, OptionValues& given, config::GetEnv 
   const std::string path = settings.config_file
                                ? settings.config_file->text
                                : find_default_config(get_env("XDG_CONFIG_HOME"), get_env("HOME"));
+  if (settings.config_file) settings.config_file->reject_file_content();
   if (!path.empty()) given.merge(file_values(path));
   settings.warnings = empty_variables(given, get_env);
 
@@ -177,7 +178,7 @@ void resolve_name(Settings& settings, const std::optional<std::string>& name) {
   constexpr std::size_t kMaxNameSize = 1024;
   // Reject a URL with credentials as NAME, because the password would appear in messages and keys.
   if (name && redis::is_url(*name) &&
-      (name->find('@') != std::string::npos || !redis::find_url_passwords(*name).empty())) {
+      (name->find('@') != std::string::npos || !find_url_passwords(*name).empty())) {
     fail("NAME is a server URL; put -r before each URL");
   }
 
@@ -208,6 +209,22 @@ void resolve_slots(Settings& settings) {
   const bool cluster = settings.servers.has_cluster();
   if (cluster && settings.slots == 1) lock.key = store::key_in_cluster(lock.key);
   lock.slot_keys = store::slot_keys(lock.key, static_cast<std::uint32_t>(settings.slots), cluster);
+}
+
+/// Only warns, because masking these values would make the run use another lock or occurrence.
+void report_stored_secrets(Settings& settings) {
+  const config::LockConfig& lock = settings.lock;
+  const std::pair<const char*, std::string_view> values[] = {
+      {"NAME", lock.name.get()}, {"--prefix", lock.prefix}, {"--once-for", lock.occurrence.id}};
+
+  for (const auto& [source, value] : values) {
+    if (!has_secret(value)) continue;
+    settings.warnings.push_back(
+        {LogLevel::warning,
+         fmt::format("{} contains a secret, which every client of the server can read; change that "
+                     "secret, and use a value without one on all hosts",
+                     source)});
+  }
 }
 
 /// Between -n and -w, and between -q and -v, the origin with the higher precedence wins.
@@ -249,16 +266,6 @@ std::vector<std::string> extract_command(CommandLine& line, config::GetEnv get_e
   return args;
 }
 
-/// Hides the URL passwords in any of `args` that `message` quotes. Its example URLs are kept.
-std::string redact_input(std::string message, const std::vector<std::string>& args) {
-  for (const std::string& arg : args) {
-    const std::string value = arg.starts_with("--") ? arg.substr(arg.find('=') + 1) : arg;
-    if (const std::size_t at = message.find(value); at != std::string::npos)
-      message.replace(at, value.size(), redis::redact_url_passwords(value));
-  }
-  return message;
-}
-
 Information requested_information(Settings& settings, const CommandLine& line) {
   line.information->store(settings, {});
   // Reject redis-cli's -h HOST, because printing the help would skip the job with exit status 0.
@@ -298,10 +305,11 @@ std::variant<config::Config, Information, UsageError> parse_options(
       // Leave the report files alone after an error from here on, because NAME may be wrong.
       identifies_run = false;
       check_operands(settings, line, get_env);
+      report_stored_secrets(settings);
       settings.tree.command = extract_command(line, get_env);
     }
   } catch (const UsageError& error) {
-    return UsageError{error.code, redact_input(error.message, args), settings.output.json,
+    return UsageError{error.code, error.message, settings.output.json,
                       identifies_run ? std::make_shared<config::Config>(settings) : nullptr,
                       settings.warnings};
   }

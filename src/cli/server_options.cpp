@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "base/files.h"
+#include "base/secrets.h"
 #include "base/text.h"
 #include "cli/settings.h"
 #include "redis/url.h"
@@ -106,9 +107,10 @@ std::optional<std::string> password_from_variable(const char* value) {
 
 std::string password_from_file(const OptionValue& path) {
   // Report a missing file without its name, because the value may be the password itself.
-  if (path.is_preset() && ::access(path.text.c_str(), F_OK) != 0) {
+  const bool may_be_password = path.is_preset() || !resembles_path(path.text);
+  if (may_be_password && ::access(path.text.c_str(), F_OK) != 0) {
     const std::string reason = std::strerror(errno);
-    fail(fmt::format("{}: cannot read the file: {}{}", path.source, reason,
+    fail(fmt::format("{}: cannot read the password file: {}{}", path.source, reason,
                      expansion_hint(path.text)),
          config::kExitConfig);
   }
@@ -198,7 +200,9 @@ void resolve_servers(Settings& settings, config::GetEnv get_env) {
   if (servers.tls.certificate.empty() != servers.tls.key.empty()) {
     fail("--cert and --key must be used together");
   }
-  if (!settings.tls_source.empty() && std::ranges::none_of(servers.urls, &redis::Url::tls)) {
+  if (std::ranges::any_of(servers.urls, &redis::Url::tls)) {
+    for (const OptionValue& path : settings.tls_paths) path.reject_file_content();
+  } else if (!settings.tls_source.empty()) {
     fail(settings.tls_source +
          " requires a TLS server; use a URL that begins with rediss instead of redis");
   }

@@ -44,6 +44,7 @@ struct Settings : config::Config {
   OptionValue password_file;
   OptionValue sentinel_password_file;
   std::string tls_source;  ///< an option on the command line that requires a TLS server
+  std::vector<OptionValue> tls_paths;
 };
 
 /// Calls fail() for a `value` that should have named the servers, but is empty.

@@ -11,7 +11,7 @@
 #include <string_view>
 #include <utility>
 
-#include "redis/url.h"
+#include "base/secrets.h"
 
 namespace redlock::guard {
 namespace {
@@ -54,7 +54,7 @@ std::string_view server_urls(std::string_view entry) {
 
 std::string without_url_passwords(std::string_view entry) {
   std::string result;
-  for (const std::string_view password : redis::find_url_passwords(server_urls(entry))) {
+  for (const std::string_view password : find_url_passwords(server_urls(entry))) {
     result.append(entry.begin(), password.begin());
     // Drop the colon too: a nested older version would prefer an empty password to --password-file.
     if (result.ends_with(':')) result.pop_back();
@@ -65,7 +65,7 @@ std::string without_url_passwords(std::string_view entry) {
 
 /// Overwrites the passwords in `part`, which is a view into `text`, with asterisks.
 void mask_url_passwords(char* text, std::string_view part) {
-  for (const std::string_view password : redis::find_url_passwords(part)) {
+  for (const std::string_view password : find_url_passwords(part)) {
     ::memset(text + (password.data() - text), '*', password.size());
   }
 }

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "base/printable.h"
+#include "base/secrets.h"
 #include "base/text.h"
 
 namespace redlock::redis {
@@ -414,7 +415,7 @@ Failure transient(std::string_view reason) {
 }
 
 Failure refused(std::string_view reason) {
-  return {Kind::refused, printable(reason)};
+  return {Kind::refused, printable(mask_secrets(reason))};
 }
 
 Failure unproven(Failure failure) {

@@ -29,8 +29,8 @@ struct Scheme {
 };
 
 constexpr std::array kSchemes = {
-    Scheme{"redis,valkey", Url::Kind::server, false, false, "redis://user:password@host:6379/0"},
-    Scheme{"rediss,valkeys", Url::Kind::server, true, false, "rediss://user:password@host:6379/0"},
+    Scheme{"redis,valkey", Url::Kind::server, false, false, "redis://user:PASSWORD@host:6379/0"},
+    Scheme{"rediss,valkeys", Url::Kind::server, true, false, "rediss://user:PASSWORD@host:6379/0"},
     Scheme{"unix,redis+unix,valkey+unix,redis+socket,redis-socket", Url::Kind::server, false, true,
            "unix:///run/redis/redis.sock?db=0"},
     Scheme{"redis+sentinel,valkey+sentinel", Url::Kind::sentinel, false, false,
@@ -38,9 +38,9 @@ constexpr std::array kSchemes = {
     Scheme{"rediss+sentinel,valkeys+sentinel", Url::Kind::sentinel, true, false,
            "rediss+sentinel://host1:26379,host2:26379,host3:26379/mymaster"},
     Scheme{"redis+cluster,valkey+cluster", Url::Kind::cluster, false, false,
-           "redis+cluster://user:password@host1:6379,host2:6379"},
+           "redis+cluster://user:PASSWORD@host1:6379,host2:6379"},
     Scheme{"rediss+cluster,valkeys+cluster", Url::Kind::cluster, true, false,
-           "rediss+cluster://user:password@host1:6379,host2:6379"},
+           "rediss+cluster://user:PASSWORD@host1:6379,host2:6379"},
 };
 
 Error bad_url(std::string_view what, std::string_view example) {
@@ -373,25 +373,6 @@ ParseError white_space_error(std::string_view text) {
   return std::nullopt;
 }
 
-/// The password if `text`, which is not empty, starts with "://USER:PASSWORD@" or "[?&,]password=".
-std::optional<std::string_view> password_after_delimiter(std::string_view text) {
-  if (text.starts_with("://")) {
-    text.remove_prefix(3);
-    const std::string_view authority = take_field(text, "/ ");
-    const std::size_t colon = authority.find(':');
-    const std::size_t at = authority.rfind('@');
-    if (at == std::string_view::npos || colon > at) return std::nullopt;
-    return authority.substr(colon + 1, at - colon - 1);
-  }
-
-  constexpr std::string_view kParameter = "password=";
-  const char delimiter = text.front();
-  if (delimiter != '?' && delimiter != '&' && delimiter != ',') return std::nullopt;
-  if (ascii_lower(text.substr(1, kParameter.size())) != kParameter) return std::nullopt;
-  text.remove_prefix(1 + kParameter.size());
-  return take_field(text, delimiter == ',' ? ", \t\n" : "& \t\n");
-}
-
 }  // namespace
 
 std::string Url::display() const {
@@ -461,29 +442,6 @@ Result<Url> parse_url(std::string_view text) {
       "it must begin with redis://, rediss:// (TLS), unix://, redis+sentinel:// or "
       "redis+cluster://",
       has_scheme ? kSchemes.front().example : "redis://localhost:6379");
-}
-
-std::vector<std::string_view> find_url_passwords(std::string_view text) {
-  std::vector<std::string_view> passwords;
-  while (!text.empty()) {
-    const std::optional<std::string_view> password = password_after_delimiter(text);
-    if (password) {
-      passwords.push_back(*password);
-      text = {password->end(), text.end()};
-    } else {
-      text.remove_prefix(1);
-    }
-  }
-  return passwords;
-}
-
-std::string redact_url_passwords(std::string_view text) {
-  std::string redacted;
-  for (const std::string_view password : find_url_passwords(text)) {
-    redacted.append(text.begin(), password.begin()).append("***");
-    text = {password.end(), text.end()};
-  }
-  return redacted.append(text);
 }
 
 }  // namespace redlock::redis

@@ -68,12 +68,4 @@ bool is_url(std::string_view text);
 /// error and quotes no part of the URL.
 Result<Url> parse_url(std::string_view text);
 
-/// Locates the passwords of URLs in arbitrary text, so that they can be hidden. Returns
-/// views into `text`, in order and without overlap: the password in `://USER:PASSWORD@`, with any
-/// scheme, and the value of `password=` in a query or a connection string. A view may be empty.
-std::vector<std::string_view> find_url_passwords(std::string_view text);
-
-/// Returns `text` with each password that find_url_passwords() finds replaced by `***`.
-std::string redact_url_passwords(std::string_view text);
-
 }  // namespace redlock::redis

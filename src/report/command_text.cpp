@@ -16,7 +16,6 @@
 #include "base/text.h"
 #include "os/procfs.h"
 #include "os/signals.h"
-#include "redis/url.h"
 
 namespace redlock::report {
 namespace {
@@ -161,8 +160,8 @@ std::string exec_error_text(const config::Config& config, int error) {
   const std::string& command = config.tree.command.front();
   const std::string& name = config.lock.name.get();
   // Hides the value of an assignment, which could be a password.
-  const std::string shown = is_assignment(command) ? command.substr(0, command.find('=')) + "=..."
-                                                   : redis::redact_url_passwords(command);
+  const std::string shown =
+      is_assignment(command) ? command.substr(0, command.find('=')) + "=..." : command;
   std::string text = fmt::format("cannot run '{}': {}", shown, exec_reason(error, command));
 
   if (config.tree.follows_separator || !is_program(name, std::getenv("PATH"))) return text;

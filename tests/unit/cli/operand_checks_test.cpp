@@ -6,6 +6,7 @@
 #include <string>
 #include <utility>
 
+#include "base/secrets.h"
 #include "cli/option_table.h"
 #include "cli/presets.h"
 #include "support/phrases.h"
@@ -23,10 +24,10 @@ config::Config accepted_config(const Words& args, const Variables& environment =
   return std::get<config::Config>(result);
 }
 
-/// Also checks that the message does not contain the password "hunter2".
+/// Also checks that the message, as Log writes it, does not contain the password "hunter2".
 void check_error_hint(const Words& args, const std::string& hint,
                       const Variables& environment = {}) {
-  const std::string message = usage_error(args, environment).message;
+  const std::string message = mask_secrets(usage_error(args, environment).message);
   CAPTURE(message);
   CAPTURE(hint);
   CHECK(test::contains(message, hint));

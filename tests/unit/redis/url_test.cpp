@@ -187,7 +187,7 @@ TEST_CASE("a malformed URL is rejected with the cause and a valid example") {
     CHECK_MESSAGE(contains(text, row.fault), text);
     const bool of_unix = row.url.starts_with("unix");
     const char* const example = of_unix                    ? "unix:///run/"
-                                : contains(row.url, "://") ? "redis://user:password@host:6379/0"
+                                : contains(row.url, "://") ? "redis://user:PASSWORD@host:6379/0"
                                                            : "redis://localhost:6379";
     CHECK(contains(text, example));
     CHECK(!contains(text, "sesame"));

@@ -1,0 +1,31 @@
+// Recognizes secrets in text from users, so that no message shows one.
+//
+// Log masks every line that it writes, so code that only logs needs none of these functions, unless
+// it quotes a part of a value. Data on stdout, such as a name in --history, is not masked.
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace redlock {
+
+/// Locates the passwords of URLs in arbitrary text. Returns views into `text`, in order and without
+/// overlap: the password in `://USER:PASSWORD@`, with any scheme, and the value of `password=` in a
+/// query or a connection string. A view may be empty.
+std::vector<std::string_view> find_url_passwords(std::string_view text);
+
+/// Returns `text` with `***` in place of each password in a URL, each value of `password=`, and
+/// each PEM block. The placeholder PASSWORD is kept, because messages use it in example URLs.
+std::string mask_secrets(std::string_view text);
+
+bool has_secret(std::string_view text);
+
+/// Whether `value`, which should name a file, seems to be the content of a key, a certificate or a
+/// configuration file instead, possibly in base64. CI systems pass secrets in that way.
+bool resembles_file_content(std::string_view value);
+
+/// Whether `value`, which should name a password file, seems to be a path and not the password.
+bool resembles_path(std::string_view value);
+
+}  // namespace redlock

@@ -1,0 +1,146 @@
+// No output of a failed command shows a secret that was passed in place of another value.
+#include <doctest/doctest.h>
+
+#include <string>
+#include <vector>
+
+#include "cli/option_table.h"
+#include "support/certificates.h"
+#include "support/lock_run.h"
+#include "support/test_size.h"
+
+namespace redlock::test::secrets {
+namespace {
+
+using Args = std::vector<std::string>;
+
+/// Each secret consists of repetitions of this, so that a part of it is noticed too.
+const std::string kPart = "zQ7x";
+const std::string kSecret = kPart + kPart + kPart;
+const std::string kBase64 = "MHcCAQEE" + kSecret + "/" + kSecret + "+" + kSecret + kSecret;
+const std::string kKey = "-----BEGIN EC PRIVATE KEY-----\n" + kBase64 + "\n" + kBase64 + "\n" +
+                         kBase64 + "\n-----END EC PRIVATE KEY-----\n";
+const std::string kUrl = "postgres://app:" + kSecret + "@db/app";
+
+/// A server with TLS, and a client certificate.
+class Site {
+ public:
+  Site() : server_({.arguments = server_arguments()}) {}
+
+  /// `arguments` can override the variables that make the connection work.
+  Launch launch(const Args& arguments) const {
+    return redlock(arguments)
+        .env("REDLOCK_RUN_REDIS", "rediss://127.0.0.1:" + std::to_string(port_.number()))
+        .env("REDLOCK_RUN_CACERT", certificates_.ca_certificate())
+        .env("REDLOCK_RUN_CERT", certificates_.file("both.crt"))
+        .env("REDLOCK_RUN_KEY", certificates_.file("both.key"))
+        .cwd(dir.path());
+  }
+
+  const TempDir dir;
+
+ private:
+  Args server_arguments() const {
+    certificates_.sign("both", "IP:127.0.0.1");
+    return certificates_.server_arguments(port_.number(), "both");
+  }
+
+  const Certificates certificates_;
+  const ReservedPort port_;
+  RedisServer server_;
+};
+
+ProcessResult run_without_leak(const Launch& launch) {
+  ProcessResult result = launch.run();
+  CHECK_MESSAGE(!contains(result.out + result.err, kPart), result.out, result.err);
+  return result;
+}
+
+TEST_CASE("a key or a password in the value of any option is masked") {
+  const Site site;
+  std::string long_password;
+  while (long_password.size() < 300) long_password += kPart;
+  const Args values = {kKey, kUrl, "redis://:" + long_password + "@host",
+                       "redis://:" + kSecret + "/" + kSecret + "@host",
+                       "host=db password=" + kSecret};
+
+  for (const cli::Option& option : cli::all_options()) {
+    // The shell prints its own errors about --password-command.
+    if (option.value_name.empty() || option.key() == "password-command") continue;
+    CAPTURE(option.name());
+    for (const std::string& value : values) {
+      run_without_leak(site.launch({"-v", option.name(), value, "job", "true"}));
+      if (!is_full_size() && value != kUrl) continue;
+
+      run_without_leak(site.launch({"--json", "-v", "job", "true"}).env(option.variable(), value));
+      // The report of --check ends with the prefix, which hosts have to compare.
+      if (option.key() != "prefix")
+        run_without_leak(site.launch({option.name(), value, "--check"}));
+    }
+  }
+}
+
+TEST_CASE("the content of a file in place of its path is reported, and not shown") {
+  const Site site;
+  const Args contents = {kKey,
+                         replace_all(kKey, "\n", "\\n"),
+                         kBase64,
+                         kBase64 + "\\n" + kBase64,
+                         "ttl = 1m\nredis = " + kUrl,
+                         "password-command = echo " + kSecret};
+
+  for (const std::string key : {"KEY", "CERT", "CACERT", "CACERTDIR", "CONFIG"}) {
+    for (const std::string& content : contents) {
+      const std::string variable = "REDLOCK_RUN_" + key;
+      const ProcessResult result =
+          run_without_leak(site.launch({"job", "true"}).env(variable, content));
+      CHECK_EXIT(result, exit_with(78));
+      CHECK_MESSAGE(contains(result.err, variable + " must name a file"), result.err);
+    }
+  }
+
+  const std::string file = site.dir.write("conf", "key = " + kBase64 + "\n");
+  const Launch from_file =
+      site.launch({"--config", file, "job", "true"}).without_env("REDLOCK_RUN_KEY");
+  CHECK(contains(run_without_leak(from_file).err, file + ":1: key must name a file"));
+  for (const char* option : {"--password-file", "--sentinel-password-file"})
+    CHECK_EXIT(run_without_leak(site.launch({option, kSecret, "job", "true"})), exit_with(78));
+}
+
+TEST_CASE("an ordinary wrong path is shown, and an unusual name of an existing file works") {
+  const Site site;
+  for (const char* option : {"--key", "--cert", "--cacert", "--config", "--password-file"}) {
+    for (const std::string path :
+         {"/etc/Redis7/no-such-file", "Secrets/redis.txt", "secrets/redis7", "no_such_file"})
+      CHECK_MESSAGE(contains(site.launch({option, path, "job", "true"}).run().err, path), option);
+  }
+
+  site.dir.write("env=prod", "ttl = 1m\n");
+  CHECK_EXIT(site.launch({"--config", "env=prod", "job", "true"}).run(), exit_with(0));
+}
+
+TEST_CASE("a TLS variable that no server needs is ignored, whatever its value") {
+  RedisServer server;
+  const Launch job = redlock(server, {"job", "true"}).env("REDLOCK_RUN_CACERT", kKey);
+  CHECK_EXIT(job.run(), exit_with(0));
+}
+
+TEST_CASE("a password in NAME or in the ID causes a warning, and is stored unchanged") {
+  RedisServer server;
+  const char* const script = R"(echo "$REDLOCK_NAME $REDLOCK_OCCURRENCE" > "$0")";
+  const TempDir dir;
+
+  for (const auto& [id, name] : {std::pair<std::string, std::string>{kUrl, "job"}, {"1", kUrl}}) {
+    const Args job = {"--once-for", id, name, "sh", "-c", script, dir.file("seen")};
+    const ProcessResult first = run_without_leak(redlock(server, job));
+    CHECK_EXIT(first, exit_with(0));
+    CHECK(contains(first.err, "contains a secret"));
+    CHECK(read_file(dir.file("seen")) == name + " " + id + "\n");
+
+    CHECK(contains(run_without_leak(redlock(server, {"--json"}).args(job)).err, "app:***@db"));
+    CHECK(redlock(server, {"-q"}).args(job).run().err == "");
+  }
+}
+
+}  // namespace
+}  // namespace redlock::test::secrets
