@@ -2,7 +2,7 @@
 # TIER.[DIRECTORY.]NAME, labelled TIER.
 #   sim/*.cpp     other than tests: the simulator
 #   model/*.cpp   other than tests: the model checker
-#   e2e/*         outside the subjects: the helper program probe, and fixtures that several subjects use
+#   e2e/*         outside the subjects: the helper program probe, a Redis module, and fixtures that several subjects use
 #   chaos         fault injection, contenders and invariant checks
 #   clients       other lock clients and a reference cron matcher, run by tests and scripts/bench
 #   preload       LD_PRELOAD replacements for C library functions
@@ -145,6 +145,10 @@ target_compile_definitions(e2e PRIVATE RR_SLOW_EXEC="$<TARGET_FILE:slow_exec>" R
   RR_PLAIN_VFORK="$<TARGET_FILE:plain_vfork>")
 add_dependencies(e2e slow_exec late_reaping next_minute clock_ahead host_name guard_without_malloc plain_vfork)
 
+add_library(empty_module MODULE e2e/empty_module.cpp)
+target_compile_definitions(e2e PRIVATE RR_EMPTY_MODULE="$<TARGET_FILE:empty_module>")
+add_dependencies(e2e empty_module)
+
 add_executable(probe e2e/probe.cpp)
 target_link_libraries(probe PRIVATE rr_test_job)
 add_executable(flaky e2e/harness/flaky.cpp)
@@ -173,7 +177,7 @@ foreach(server redis-7 redis-8 valkey-8)
     continue()
   endif()
   foreach(name lua_lock_scripts lua_wait_queue client_errors lua_vs_simulator quorum tls sentinel cluster lock_release
-      occurrences_on_each_deployment pause)
+      occurrences_on_each_deployment pause server_changes)
     add_test(NAME ${server}.${name} COMMAND e2e --source-file=*/e2e/*/${name}_test.cpp)
     set_tests_properties(${server}.${name} PROPERTIES LABELS servers TIMEOUT ${timeout}
       ENVIRONMENT "RR_REDIS_SERVER=${program}" FAIL_REGULAR_EXPRESSION "test cases: +0 ")
@@ -203,7 +207,7 @@ endfunction()
 # The end-to-end tests mostly wait, so the unit tests are left to use the cores while the last of them finish.
 rr_start_early(1 "e2e\\..*" "(redis|valkey)-.*")
 rr_start_early(2 auto_ttl check_vs_runs held_or_paused_verdict lease_renewal lua_vs_job_model max_delay overdue quiet_cron_mail
-  quorum_during_job recipes_ci recipes_systemd stdout_and_stderr system_call_.* unkillable_processes wait_for_servers)
+  quorum_during_job recipes_ci recipes_systemd script_cleanup stdout_and_stderr system_call_.* unkillable_processes wait_for_servers)
 rr_start_early(3 "model\\..*" liveness merge_property random)
 rr_start_early(4 cluster failed_requests lua_portability released.* remind remind_outage sentinel)
 set_tests_properties(layers layers.self_test PROPERTIES LABELS layers)

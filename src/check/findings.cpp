@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <initializer_list>
 #include <set>
 #include <string_view>
 
@@ -13,6 +14,7 @@
 #include "base/wall_time.h"
 #include "check/outage_tolerance.h"
 #include "check/permissions.h"
+#include "check/server_changes.h"
 #include "redis/errors.h"
 #include "report/format.h"
 #include "store/lease_scripts.h"
@@ -148,16 +150,11 @@ class ServerChecks {
     return kConfigUnavailable;
   }
 
-  /// How to keep `setting` across a restart. CONFIG REWRITE fails without a configuration file.
-  std::string persist_setting(const char* setting) const {
-    if (!facts_.info.field("config_file").empty()) return "CONFIG REWRITE";
-    return fmt::format(
-        "add --{} to the server's command line, because it has no configuration file", setting);
-  }
-
-  /// Settings are not replicated, so a failover would undo a change on the master alone.
-  const char* replica_hint() const {
-    return facts_.has_replicas() ? "\nDo the same on each replica" : "";
+  /// The last step of changing `settings`. They are not replicated, so a failover would undo a
+  /// change on the master alone.
+  std::string keep(std::initializer_list<std::string_view> settings) const {
+    return keep_settings(facts_.info, settings) +
+           (facts_.has_replicas() ? "\nDo the same on each replica" : "");
   }
 
   void accept_setting(const char* category, const std::string& text) {
@@ -175,8 +172,8 @@ class ServerChecks {
         "2. CONFIG SET appendonly yes\n"
         "3. repeat INFO persistence until it shows aof_rewrite_in_progress:0 and "
         "aof_rewrite_scheduled:0\n"
-        "4. {}{}",
-        config_hint(), persist_setting("appendonly yes --appendfsync always"), replica_hint());
+        "4. {}",
+        config_hint(), keep({"appendonly yes", "appendfsync always"}));
   }
 
   bool is_nearly_full() const {
@@ -194,9 +191,10 @@ class ServerChecks {
     if (*facts_.has_other_keys) return "it is used as a cache, so use another server for locks";
     if (is_nearly_full())
       return "its memory is nearly full, so raise maxmemory, and repeat --check";
-    return "it stores only locks, so run in redis-cli: CONFIG SET maxmemory-policy noeviction, "
-           "and " +
-           persist_setting("maxmemory-policy noeviction") + config_hint() + replica_hint();
+    return fmt::format(
+        "it stores only locks, so run in redis-cli{}: CONFIG SET maxmemory-policy noeviction, and "
+        "{}",
+        config_hint(), keep({"maxmemory-policy noeviction"}));
   }
 
   void check_eviction() {
@@ -239,8 +237,8 @@ class ServerChecks {
 
     add(Severity::warning, "persistence",
         fmt::format("appendfsync no: a crash of the server's host can lose about the last 30s of "
-                    "the AOF, and {}; run in redis-cli: CONFIG SET appendfsync always, and {}{}",
-                    kEffectOfLoss, persist_setting("appendfsync always"), replica_hint()));
+                    "the AOF, and {}; run in redis-cli: CONFIG SET appendfsync always, and {}",
+                    kEffectOfLoss, keep({"appendfsync always"})));
   }
 
   void check_persistence() {

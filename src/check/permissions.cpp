@@ -6,8 +6,8 @@
 #include <string>
 #include <utility>
 
-#include "base/printable.h"
 #include "base/text.h"
+#include "check/server_changes.h"
 #include "redis/errors.h"
 #include "report/format.h"
 #include "store/keys.h"
@@ -41,16 +41,11 @@ constexpr OptionalPermission kOptionalPermissions[] = {
     {"cluster|nodes asking readwrite", "runs and listings cannot follow a slot migration"},
 };
 
-/// Whether `c` cannot be printed as part of an unquoted word for redis-cli.
-bool is_special(char c) {
-  return c <= ' ' || c > '~' || c == '"' || c == '\'';
-}
-
 /// The ACL pattern for the lock keys whose names match `names`. An ACL pattern cannot contain a
 /// space, so `?` stands for the special bytes of the prefix.
 LockKey lock_pattern(const std::string& prefix, std::string_view names) {
   std::string pattern = store::escape_pattern(prefix);
-  std::ranges::replace_if(pattern, is_special, '?');
+  std::ranges::replace_if(pattern, needs_cli_quotes, '?');
   return LockKey(pattern.append(names));
 }
 
@@ -70,21 +65,12 @@ std::string key_rules(const LockKey& locks) {
   return "~" + locks.get() + (is_enough ? "" : " ~{" + locks.get());
 }
 
-/// Quotes `text` for redis-cli, if necessary.
-std::string cli_word(const std::string& text) {
-  if (std::ranges::none_of(text, is_special)) return text;
-
-  std::string escaped;
-  for (const char c : text)
-    escaped += is_special(c) || c == '\\' ? escaped_byte(c) : std::string{c};
-  return '"' + escaped + '"';
-}
-
 class PermissionChecks {
  public:
   PermissionChecks(const ServerFacts& facts, const config::Config& config)
       : facts_(facts),
         config_(config),
+        user_(facts.url.user),
         is_restricted_(redis::is_key_denied(facts.error_of(Access::other_lock)) &&
                        !redis::is_unspecified_denial(facts.error_of(Access::other_lock))),
         locks_(lock_pattern(config.lock.prefix, is_restricted_ ? kOwnNames : "*")) {}
@@ -108,18 +94,6 @@ class PermissionChecks {
     findings_.push_back({severity, std::move(category), std::move(text)});
   }
 
-  /// The command has a line of its own, which is not wrapped, because its first part would also be
-  /// a valid command.
-  std::string acl_command(const std::string& rules) const {
-    const std::string& user = facts_.url.user;
-    return fmt::format("\n  ACL SETUSER {} {}\n", user.empty() ? "default" : cli_word(user), rules);
-  }
-
-  /// The advice to give `rules` to the user.
-  std::string acl_remedy(const std::string& rules, const char* where = "every node") const {
-    return fmt::format("run this in redis-cli on {}:{}{}", where, acl_command(rules), kSaveAcl);
-  }
-
   /// No server tells a user which locks its ACL allows, so runs may or may not work.
   void report_denied_scratch_lock() {
     // Redis rejects a channel pattern for a user who has `&*`, so add it only if it is missing.
@@ -132,8 +106,9 @@ class PermissionChecks {
         fmt::format("the ACL denies the temporary locks of --check ({}). If it allows only certain "
                     "locks on purpose, run this in redis-cli on every node:{}If it should allow "
                     "all locks with this prefix, run this instead:{}{}",
-                    redis::server_error_text(facts_.error_of("eval")), acl_command(own_rules),
-                    acl_command(key_rules(all_locks)), kSaveAcl));
+                    redis::server_error_text(facts_.error_of("eval")),
+                    acl_command(user_, own_rules), acl_command(user_, key_rules(all_locks)),
+                    kKeepUser));
   }
 
   /// Adds the ACL SETUSER rules that fix this error of `command`. They omit permissions that the
@@ -183,7 +158,7 @@ class PermissionChecks {
 
     if (missing.empty()) return true;
     add(Severity::bad, "rights",
-        fmt::format("missing permissions ({}); {}", denial, acl_remedy(missing.substr(1))));
+        fmt::format("missing permissions ({}); {}", denial, acl_remedy(user_, missing.substr(1))));
     return false;
   }
 
@@ -220,7 +195,7 @@ class PermissionChecks {
 
     if (!effects.empty()) {
       add(Severity::warning, "rights",
-          effects + "To grant these permissions, " + acl_remedy(all_missing.substr(1)));
+          effects + "To grant these permissions, " + acl_remedy(user_, all_missing.substr(1)));
     }
     return succeeded;
   }
@@ -235,7 +210,7 @@ class PermissionChecks {
           fmt::format("replica {} denies {}: after a failover to it, {}; to allow it, {}", replica,
                       is_scan ? "SCAN" : "access to the pause key",
                       is_scan ? kEffectWithoutScan : kEffectWithoutPause,
-                      acl_remedy(rule, "that replica")));
+                      acl_remedy(user_, rule, "that replica")));
     }
   }
 
@@ -266,7 +241,8 @@ class PermissionChecks {
     if (error.empty()) return false;
 
     finding.text += (finding.text.empty() ? "" : ": ") + redis::classify_error(error).reason;
-    if (redis::is_denied_by_acl(error)) finding.text += "; to allow it, " + acl_remedy(rules);
+    if (redis::is_denied_by_acl(error))
+      finding.text += "; to allow it, " + acl_remedy(user_, rules);
     findings_.push_back(std::move(finding));
     return true;
   }
@@ -298,15 +274,9 @@ class PermissionChecks {
          "only the last 128 IDs of a job stay done, because its archives cannot be used"});
   }
 
-  /// With an aclfile, CONFIG REWRITE succeeds but saves no user. It duplicates a user from the
-  /// command line, so that the server no longer starts.
-  static constexpr const char* kSaveAcl =
-      "Save it with ACL SAVE if the server has an aclfile, or with CONFIG REWRITE if its users are "
-      "in redis.conf. If they are on the server's command line, add the rules there. Then repeat "
-      "--check";
-
   const ServerFacts& facts_;
   const config::Config& config_;
+  const std::string& user_;
   /// The ACL allows only some of the locks with this prefix, if any.
   const bool is_restricted_;
   /// The locks for which the advice allows keys. It must not lift a restriction.

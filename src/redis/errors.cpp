@@ -57,7 +57,8 @@ constexpr std::string_view kNestedPasswordRemedy =
     "the server requires a password, but the outer redlock-run removed any in REDLOCK_RUN_REDIS or "
     "REDLOCK_RUN_PASSWORD; use REDLOCK_RUN_PASSWORD_FILE or REDISCLI_AUTH";
 constexpr std::string_view kProtectedRemedy =
-    "set requirepass on the server; all of its clients will then need the password";
+    "set requirepass on the server, as in \"Changing a server\" in redlock-run-servers(7); all of "
+    "its clients will then need the password";
 
 /// Ends the reason for an error of WAIT, which follows a write.
 constexpr const char* kWaitSuffix = " (for WAIT)";

@@ -296,22 +296,6 @@ TEST_CASE("the ACL commands that --check prints can be copied as lines, and let 
   CHECK(result.err == "");
 }
 
-TEST_CASE("the advice of --check for saving a user works on a server with an aclfile") {
-  const TempDir dir;
-  RedisServer server(
-      {.arguments = {"--aclfile", dir.write("acl", "user u on >pw ~* &* +@all -set\n")}});
-  CHECK(contains(check(server.url("u:pw"), {"--json"}).out,
-                 R"(ACL SETUSER u +set\nSave it with ACL SAVE if the server has an aclfile)"));
-
-  CHECK(server.command({"ACL", "SETUSER", "u", "+set"}).text == "OK");
-  CHECK(server.command({"ACL", "SAVE"}).text == "OK");
-  server.stop();
-  server.restart();
-  CHECK_EXIT(check(server.url("u:pw")), exit_with(0));
-
-  CHECK(RedisServer().command({"ACL", "SAVE"}).kind == Reply::Kind::error);
-}
-
 TEST_CASE("--check fails for unreachable and duplicate servers") {
   Quorum quorum(3);
   quorum[2].stop();

@@ -223,6 +223,13 @@ TEST_CASE("every crontab line for a scheduled job uses -q, --schedule and -c, an
   CHECK(seen >= 10);
 }
 
+TEST_CASE("the manual mentions CONFIG REWRITE only to advise against it") {
+  for (const std::string& path : user_documents()) {
+    const std::string text = replace_all(source_text(path), "Do not use `CONFIG REWRITE`", "");
+    CHECK_MESSAGE(!contains(text, "REWRITE"), path);
+  }
+}
+
 TEST_CASE("the changelog has an entry for the program's version") {
   CHECK(contains(source_text("CHANGELOG.md"), "\n## " + program_release() + " - 20"));
 }

@@ -273,29 +273,18 @@ TEST_CASE("guide: a renamed job runs only under its new name, and the old one is
   CHECK(!contains(jobs, "nightly"));
 }
 
-TEST_CASE("guide: jobs run at every step of a password rotation, which survives a restart") {
+TEST_CASE("guide: jobs run at every step of a password rotation") {
   SKIP_UNLESS(is_privileged());
   Sandbox sandbox("root");
-  // CONFIG REWRITE requires a server with a configuration file.
-  sandbox.server().stop();
-  sandbox.write("/srv/redis.conf", "save ''\nrequirepass " + sandbox.password() + "\n");
-  const Launch server = sandbox.launch({"redis-server", "/srv/redis.conf"});
   const Launch job = sandbox.shell("redlock-run -w 10s job true");
   const Launch job_with_old_password =
       Launch(job).env("REDLOCK_RUN_REDIS", "redis://:" + sandbox.password() + "@lock-server");
-  Run first = server.start();
   CHECK_EXIT(job.run(), exit_with(0));
   for (const char* step : {"ACL SETUSER", "sed -i", "CONFIG SET requirepass"}) {
     CHECK_EXIT(job_with_old_password.run(), exit_with(0));
     run_procedure(sandbox, code_block(kServersPage, "Rotate a password", step));
     CHECK_EXIT(job.run(), exit_with(0));
   }
-  CHECK_EXIT(job_with_old_password.run(), exit_with(77));
-
-  first.signal(SIGTERM);
-  CHECK_EXIT(first.wait(), exit_with(0));
-  const Run second = server.start();
-  CHECK_EXIT(job.run(), exit_with(0));
   CHECK_EXIT(job_with_old_password.run(), exit_with(77));
 }
 

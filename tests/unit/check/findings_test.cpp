@@ -142,7 +142,7 @@ TEST_CASE("the remedy for eviction on Dragonfly names its own setting") {
   CHECK(faults(facts).at(0).ends_with("without cache_mode"));
 }
 
-TEST_CASE("CONFIG REWRITE is advised only if the server has a configuration file") {
+TEST_CASE("the advice to keep a setting names the configuration file, or else the command line") {
   for (const std::string file : {"", "/etc/redis.conf"}) {
     ServerFacts facts = good_server();
     facts.has_other_keys = false;
@@ -151,8 +151,9 @@ TEST_CASE("CONFIG REWRITE is advised only if the server has a configuration file
     const std::vector<std::string> found = faults(facts);
     REQUIRE(found.size() == 2);
     for (const std::string& text : found) {
-      CHECK((text.find("CONFIG REWRITE") == std::string::npos) == file.empty());
-      CHECK((text.find("command line") != std::string::npos) == file.empty());
+      const std::string place = file.empty() ? "the server's command line" : file;
+      CHECK(text.find("to the end of " + place) != std::string::npos);
+      CHECK(text.find("CONFIG REWRITE") == std::string::npos);
     }
   }
 }
