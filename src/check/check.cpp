@@ -16,6 +16,7 @@
 #include "check/master_check.h"
 #include "check/outage_tolerance.h"
 #include "check/replica_check.h"
+#include "check/server_changes.h"
 #include "check/trial_run.h"
 #include "client/batch_client.h"
 #include "config/exit_code.h"
@@ -106,6 +107,12 @@ ServerFindings evaluate_master(const config::Config& config, const MasterCheck& 
     std::string text = node.failure->reason;
     if (has_quorum && config.servers.urls.size() > 1)
       text = report::strip_trailing_period(text) + "; the other servers still form a quorum";
+    // A connection needs SELECT, so the other permissions could not be tested.
+    if (node.failure->cause == redis::Failure::Cause::denied_by_acl &&
+        text.find("'select'") != std::string::npos)
+      text +=
+          "; to allow it, " + acl_remedy(config.servers.urls[node.server_index].user, "+select");
+
     const bool refused = node.failure->kind == redis::Failure::Kind::refused;
     entry.findings.push_back({Severity::bad, refused ? "access" : "reachable", text});
     return entry;

@@ -4,6 +4,9 @@
 
 #include <utility>
 
+#include "base/duration.h"
+#include "base/secrets.h"
+#include "base/text.h"
 #include "base/wall_time.h"
 #include "cli/settings.h"
 #include "schedule/canonical_text.h"
@@ -41,6 +44,20 @@ void warn_about_posix_zone(Settings& settings, const std::string& zone) {
                    zone)});
 }
 
+/// Reports an ID that would be a valid value of --once-per, with which the job would run only once.
+/// A short hash such as `1234567d` exceeds the longest period, or has leading zeros.
+void report_period_as_id(Settings& settings, const std::string& id) {
+  const Duration period = parse_duration(id).value_or(Duration::infinite());
+  const bool has_unit = is_letter(id.back());
+  if (period > core::kMaxTtl || !has_unit || id.starts_with("00")) return;
+
+  settings.warnings.push_back(
+      {LogLevel::error,
+       fmt::format("--once-for: {0} is an ID and not a period, so the job never runs again after a "
+                   "success; to repeat it, write --once-per {0}",
+                   id)});
+}
+
 void apply_schedule(Settings& settings, const std::string& text, config::GetEnv get_env,
                     WallTime now) {
   const Result<schedule::ParsedSchedule> parsed = schedule::parse_schedule(text);
@@ -50,6 +67,11 @@ void apply_schedule(Settings& settings, const std::string& text, config::GetEnv 
                     "in --schedule '30 2 * * *'",
                     text));
   }
+  // The parser's error quotes a part of the text, in which Log could not recognize a secret.
+  if (!parsed && has_secret(text))
+    fail("--schedule: the value is not a cron or calendar expression");
+  if (!parsed && ascii_lower(trim_blanks(text)).starts_with("oncalendar"))
+    fail("--schedule: omit OnCalendar=, and specify only the expression that follows it");
   const auto [expression, own_zone] = value_or_fail(parsed);
 
   // Use the time zone in the expression if it has one, and otherwise CRON_TZ.
@@ -104,6 +126,7 @@ void resolve_occurrence(Settings& settings, config::GetEnv get_env, WallTime now
   occurrence.max_delay = settings.max_delay.value_or(Duration::infinite());
   occurrence.may_poll = settings.max_delay || occurrence.max_starts != 1;
   if (settings.schedule) apply_schedule(settings, *settings.schedule, get_env, now);
+  if (!settings.schedule && settings.action == run) report_period_as_id(settings, occurrence.id);
 }
 
 }  // namespace redlock::cli

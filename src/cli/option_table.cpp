@@ -214,7 +214,7 @@ constexpr Option kOptions[] = {
            {{"stop", OnLost::stop}, {"retake", OnLost::retake}, {"warn", OnLost::warn}});
      }},
 
-    {kOnce, "--schedule", "EXPR", "run once per scheduled time (cron or OnCalendar=)",
+    {kOnce, "--schedule", "EXPR", "run once per scheduled time (cron or systemd)",
      [](Settings& s, Value v) { s.schedule = v.text; }, kCommon | kRejectsVariable | kSelectsWork},
     {kOnce, "--once-for", "ID", "skip COMMAND and exit 0 if ID has succeeded", store_occurrence,
      kCommon | kRejectsVariable | kSelectsWork},

@@ -13,12 +13,20 @@ namespace {
 
 using Hint = std::pair<std::string_view, std::string_view>;
 
+constexpr std::string_view kServerNames =
+    "--host,--hostname,--port,-p,--url,--server,--servers,--redis-url,--redis-host,--redis-port";
+constexpr std::string_view kPasswordNames = "--password,--pass,-a,--auth,--redis-password";
+
+/// Replaces the advice of kHints in the configuration file.
+constexpr Hint kFileHints[] = {
+    {kServerNames, "use redis = redis://HOST:PORT"},
+    {kPasswordNames, "use redis = redis://:PASSWORD@HOST, or password-file = FILE"},
+};
+
 /// Advice for options of other tools, and for our own options in the wrong place.
 constexpr Hint kHints[] = {
-    {"--host,--hostname,--port,-p,--url,--server,--servers,--redis-url,--redis-host,--redis-port",
-     "use -r redis://HOST:PORT or REDLOCK_RUN_REDIS"},
-    {"--password,--pass,-a,--auth,--redis-password",
-     "use --password-file FILE or REDLOCK_RUN_PASSWORD"},
+    {kServerNames, "use -r redis://HOST:PORT or REDLOCK_RUN_REDIS"},
+    {kPasswordNames, "use --password-file FILE or REDLOCK_RUN_PASSWORD"},
     {"--cron", "use --schedule EXPR on the command line"},
     {"--config", "a configuration file cannot include another"},
     {"-=", "a flag takes no value"},  // the remainder of `-q=1`
@@ -98,8 +106,9 @@ std::string_view flock_option_error(std::string_view option) {
 }
 
 std::string suggest(std::string_view as_option, Origin origin) {
+  const std::string_view file_hint = origin == Origin::file ? find_hint(kFileHints, as_option) : "";
   for (const std::string_view hint :
-       {find_hint(kHints, as_option), flock_option_error(as_option)}) {
+       {file_hint, find_hint(kHints, as_option), flock_option_error(as_option)}) {
     if (!hint.empty()) return std::string("; ").append(hint);
   }
   for (const Option& option : all_options()) {

@@ -164,6 +164,8 @@ struct Outcome {
   std::optional<PastRun> previous_run;
   /// acquire: the server's clock, if requested and permitted.
   std::optional<WallTime> server_time;
+  /// acquire with a schedule: the time zone of the job's latest scheduled start; empty if unknown.
+  std::string previous_zone;
   /// acquire, renew: the stored line of an occurrence that was deleted to make room for our start.
   std::string evicted;
   /// acquire: we lack the permission to query the server's uptime.

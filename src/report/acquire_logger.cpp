@@ -4,6 +4,7 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
+#include <utility>
 
 #include "base/assert.h"
 #include "base/duration.h"
@@ -16,6 +17,9 @@
 #include "report/incidents.h"
 #include "report/lease_logger.h"
 #include "report/occurrence_text.h"
+#include "schedule/occurrence.h"
+#include "schedule/syntax.h"
+#include "schedule/zone_name.h"
 #include "store/keys.h"
 #include "store/start_details.h"
 
@@ -52,6 +56,15 @@ bool may_follow_write(const core::Outcome& outcome) {
   const core::ReplyCode code = outcome.reply_code;
   if (code == core::ReplyCode::failed) return !redis::precedes_writes(outcome.reason);
   return code == core::ReplyCode::granted || code == core::ReplyCode::unknown;
+}
+
+/// Whether the occurrence in `details` is due at the same instant in `zone`; false if unknown.
+bool is_due_in_zone(const store::StartDetails& details, const std::string& zone) {
+  const Result<schedule::ParsedSchedule> parsed = schedule::parse_schedule(details.schedule);
+  const Result<schedule::UtcOffset> offset = schedule::shared_zone(zone);
+  if (!parsed || !offset) return false;
+  return schedule::current_occurrence(parsed.value().expression, offset.value(), details.due).due ==
+         details.due;
 }
 
 }  // namespace
@@ -91,6 +104,7 @@ void AcquireLogger::on(const core::ServerLink& link, TimePoint) {
 void AcquireLogger::on(const core::ServerReply& reply, TimePoint) {
   if (waiting()) log_polling_fallback(reply);
   log_hidden_pause(reply);
+  warn_about_other_zone(reply.outcome.previous_zone);
 
   if (pending_acquire_ != reply.request) return;
   pending_acquire_.reset();
@@ -379,6 +393,18 @@ void AcquireLogger::log_hidden_pause(const core::ServerReply& reply) {
   log_.info(fmt::format("{}: the ACL denies the key '{}', so this user may ignore --pause",
                         servers_[reply.server.get()],
                         printable(store::pause_key(config_.lock.key))));
+}
+
+void AcquireLogger::warn_about_other_zone(const std::string& previous) {
+  const store::StartDetails& own = config_.lock.occurrence.details;
+  if (previous.empty() || previous == own.zone || !log_.is_enabled(LogLevel::warning)) return;
+  if (std::exchange(zone_checked_, true) || is_due_in_zone(own, previous)) return;
+
+  log_.warning(fmt::format(
+      "this run has the time zone {}, but the previous one had {}, so a scheduled time may be "
+      "skipped or repeated; unless the job has moved to this zone, give every run the zone of its "
+      "scheduler, as with CRON_TZ",
+      own.zone.empty() ? "of this host" : own.zone, printable(previous)));
 }
 
 void AcquireLogger::log_already_done() {

@@ -56,6 +56,7 @@ class AcquireLogger {
   void log_unavailable(TimePoint now);
   void log_polling_fallback(const core::ServerReply& reply);
   void log_hidden_pause(const core::ServerReply& reply);
+  void warn_about_other_zone(const std::string& previous);
   void log_already_done();
   void log_exhausted();
 
@@ -71,6 +72,7 @@ class AcquireLogger {
   bool start_declined_ = false;
   bool outage_logged_ = false;
   bool polling_logged_ = false;
+  bool zone_checked_ = false;
 
   // For may_have_left_lock(), and meaningful only with one server.
   bool is_connected_ = false;

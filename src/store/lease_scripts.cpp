@@ -529,17 +529,17 @@ ParsedReply parse_reply(RequestKind kind, const Reply& reply) {
 }
 
 ParsedReply parse_once_reply(Reply reply) {
-  // Parse an error or an invalid-record reply as usual: it lacks the four appended values.
+  // Parse an error or an invalid-record reply as usual: it lacks the five appended values.
   if (reply.elements.size() < 2) return parse_reply(RequestKind::acquire, reply);
 
-  constexpr std::ptrdiff_t kAppended = 4;
+  constexpr std::ptrdiff_t kAppended = 5;
   if (std::ssize(reply.elements) <= kAppended) return unexpected();
   const Reply appended{.kind = Reply::Kind::array,
                        .elements = {reply.elements.end() - kAppended, reply.elements.end()}};
   reply.elements.resize(reply.elements.size() - kAppended);
 
   std::optional<core::Starts> starts = parse_starts(appended.elements[0].text);
-  if (!starts || !has_types(appended, {kText, kText, kText, kText})) return unexpected();
+  if (!starts || !has_types(appended, {kText, kText, kText, kText, kText})) return unexpected();
 
   const bool finished = has_types(reply, {kInteger}) && scripts::code_of(reply) == Code::finished;
   ParsedReply parsed = finished ? ParsedReply{make_outcome(ReplyCode::finished)}
@@ -550,6 +550,7 @@ ParsedReply parse_once_reply(Reply reply) {
   if (const auto seconds = parse_integer<std::uint32_t>(appended.elements[2].text))
     parsed.outcome.server_time = from_unix(*seconds);
   parsed.outcome.evicted = appended.elements[3].text;
+  parsed.outcome.previous_zone = percent_decode(appended.elements[4].text);
   return parsed;
 }
 

@@ -1,10 +1,11 @@
 -- Acquires a lock for an occurrence, and records START if that succeeds. Returns an error,
 -- {INVALID_RECORD}, {INVALID_ARCHIVE}, {SHARED_RECORD}, or {FINISHED} or a reply of acquire() with
--- four more values:
+-- five more values:
 --   the starts of the occurrence
 --   previous_run(), or ''
 --   with a schedule, the server's time in seconds since the epoch, or ''
 --   the result of record_start(), or ''
+--   with a schedule, the time zone of the latest scheduled start before this request, or ''
 
 -- luacheck: ignore 211/[%u_]+
 local LOCK_KEY = KEYS[1]
@@ -69,6 +70,12 @@ local reply, previous = acquire('', is_refused and {FINISHED})
 if stored.invalid then return stored.invalid end
 if is_error(reply) then return reply end
 
+local zone = ''
+if SCHEDULE ~= '' then
+  local pattern = ' %[schedule=[^;]*;zone=([^;]*);'
+  zone = stored.starts:match(pattern) or stored.record:match(pattern) or ''
+end
+
 local evicted = ''
 if reply[1] == OK and START ~= '' then
   evicted = record_start(stored)
@@ -85,7 +92,7 @@ local time = SCHEDULE ~= '' and redis.pcall('TIME')
 local seconds = ''
 if time and not is_error(time) then seconds = ('%.0f'):format(tonumber(time[1])) end
 
-for _, value in ipairs({stored.starts, previous or '', seconds, evicted}) do
+for _, value in ipairs({stored.starts, previous or '', seconds, evicted, zone}) do
   reply[#reply + 1] = value
 end
 return reply

@@ -23,6 +23,34 @@ TEST_CASE("a misplaced option or action is reported before any key is written") 
   CHECK(server.keys().empty());
 }
 
+TEST_CASE("a period as the ID of --once-for is reported, and the run proceeds") {
+  RedisServer server;
+  const auto errors_of = [&server](const std::string& id) {
+    const ProcessResult result =
+        redlock(server, {"-q", "--once-for", id, "job", "echo", "ran"}).run();
+    CHECK_EXIT(result, exit_with(0));
+    CHECK(result.out == "ran\n");
+    return result.err;
+  };
+
+  for (const std::string id : {"1h", "30m", "0.5h", "1h30m", "7d", "1week"}) {
+    const std::string errors = errors_of(id);
+    CHECK(contains(errors, "is an ID and not a period"));
+    CHECK(errors.ends_with("--once-per " + id + "\n"));
+  }
+  for (const char* id : {"1234567d", "000012d", "42", "1.1.1d", "2026w07", "v1h", "d"})
+    CHECK_MESSAGE(errors_of(id) == "", id);
+  CHECK(redlock(server, {"--forget", "job", "--once-for", "1h", "--yes"}).run().err == "");
+}
+
+TEST_CASE("a schedule that includes OnCalendar= is rejected with that cause") {
+  for (const char* text : {"OnCalendar=daily", "OnCalendar=*-*-* 02:30", "OnCalendar = Mon 2:30"}) {
+    const ProcessResult result = redlock({"--schedule", text, "job", "true"}).run();
+    CHECK_EXIT(result, exit_with(64));
+    CHECK(contains(result.err, "omit OnCalendar="));
+  }
+}
+
 TEST_CASE("a schedule without quotes is reported first, and no job is stored") {
   RedisServer server;
   const ProcessResult result =

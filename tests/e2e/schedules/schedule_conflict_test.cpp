@@ -44,6 +44,32 @@ std::string daily() {
   return "0 " + std::to_string(due_time().tm_hour) + " * * *";
 }
 
+TEST_CASE("a run warns if the previous one had a time zone with other scheduled times") {
+  RedisServer server;
+  VirtualTime time(server);
+  const auto errors_in = [&time](const char* zone, const char* name, const char* schedule) {
+    const ProcessResult result =
+        time.launch({"--schedule", schedule, name, "true"}).env("TZ", zone).run();
+    CHECK_EXIT(result, exit_with(0));
+    return result.err;
+  };
+  const char* const nightly = "30 2 * * *";
+  CHECK(errors_in("UTC", "nightly", nightly) == "");
+  CHECK(errors_in("UTC", "hourly", "30 * * * *") == "");
+
+  // In Berlin it is Tuesday 03:00, but cron starts the job at 02:30 UTC.
+  time.advance_to(VirtualTime::kDay - 30 * VirtualTime::kMinute);
+  CHECK(contains(errors_in("Europe/Berlin", "nightly", nightly),
+                 "this run has the time zone Europe/Berlin, but the previous one had UTC"));
+  CHECK(errors_in("Europe/Berlin", "hourly", "30 * * * *") == "");
+
+  time.advance_to(VirtualTime::kDay);
+  time.host = "web2";
+  CHECK(contains(errors_in("UTC", "nightly", nightly), "the previous one had Europe/Berlin"));
+  time.advance_to(2 * VirtualTime::kDay);
+  CHECK(errors_in("Europe/Paris", "nightly", nightly) == "");
+}
+
 TEST_CASE("an ID that was started under a different schedule is reported once, and not run") {
   for (const std::size_t servers : {1U, 3U}) {
     for (const bool running : {false, true}) {

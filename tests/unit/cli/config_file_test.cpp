@@ -84,7 +84,7 @@ TEST_CASE_FIXTURE(Fixture, "an invalid file is reported with the cause") {
             .starts_with(path + ":2: result-file: '#' may be part of the path"));
   CHECK(usage_error("config = x\n").ends_with("a configuration file cannot include another"));
   CHECK(usage_error("timeout = 5\n").ends_with(test::phrase::kDidYouMean + "wait?"));
-  CHECK(usage_error("host = x\n").find("REDLOCK_RUN_REDIS") != std::string::npos);
+  CHECK(usage_error("host = x\n").ends_with("; use redis = redis://HOST:PORT"));
 }
 
 TEST_CASE_FIXTURE(Fixture, "a trailing comment is removed where it is unambiguous") {
@@ -144,7 +144,7 @@ TEST_CASE_FIXTURE(Fixture, "an error in the file has status 78 and names the fil
   CHECK(usage_error("redis = localhost\n").starts_with(path + ":1: redis: "));
   CHECK(usage_error("prefix = \"app:\"\n").find("without quotes") != std::string::npos);
   CHECK(usage_error("prefix = app: # ours\n").find("lines of their own") != std::string::npos);
-  CHECK(usage_error("password = x\n").find("--password-file") != std::string::npos);
+  CHECK(usage_error("password = x\n").ends_with(":PASSWORD@HOST, or password-file = FILE"));
   CHECK(usage_error("status = 1\n").starts_with(path + ":1: unknown configuration key"));
 }
 
