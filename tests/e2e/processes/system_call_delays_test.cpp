@@ -215,5 +215,18 @@ TEST_CASE("a runner does not stay suspended after COMMAND has been continued") {
   }
 }
 
+TEST_CASE(
+    "a COMMAND that suspends itself before the guard has reported its start stays suspended") {
+  check_each_call({.script = R"(
+    (until grep -q ' T ' /proc/$$/stat; do sleep 0.02; done; sleep 0.4; echo first; kill -CONT $$) &
+    kill -STOP $$; echo second)",
+                   .action = Action::none,
+                   .status = 0,
+                   .history = "  ok",
+                   .out = "first\nsecond\n",
+                   .calls = "?vfork",
+                   .fault = "delay_exit=300ms"});
+}
+
 }  // namespace
 }  // namespace redlock::test::disturbed

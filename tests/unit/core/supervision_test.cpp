@@ -402,9 +402,27 @@ TEST_CASE("the guard is killed if the job outlives the kill deadline by half the
   Driver limited = running(c);
   CHECK(effect_names(limited.after(ms(100))).empty());
   // The lease is still valid, so the guard has until it must report survivors.
-  CHECK(effect_names(limited.after(c.timing.kill_after + half)).empty());
+  CHECK(effect_names(limited.after(c.timing.kill_after)).empty());
+  CHECK(effect_names(limited.after(half)).empty());
   CHECK(effect_names(limited.after(c.timing.kill_margin + Duration::seconds(3) - half)) ==
         "kill_guard");
+}
+
+TEST_CASE("after a pause of the runner, the guard's timeout counts from the end of the pause") {
+  SupervisionConfig c = config();
+  c.max_run = ms(100);
+  c.timing.kill_after = ms(100);
+  const Duration timeout = c.timing.kill_margin + Duration::seconds(3);
+  Driver d = running(c);
+  CHECK(d.s.wakeup() == kT0 + ms(200));
+  CHECK(effect_names(d.after(timeout + Duration::seconds(1))).empty());
+  CHECK(effect_names(d.after(timeout - ms(1))).empty());
+
+  // The guard has resumed, and begins the grace period.
+  static_cast<void>(d.step(MaxRunReached{}));
+  CHECK(effect_names(d.after(c.timing.kill_after)).empty());
+  CHECK(effect_names(d.after(timeout - ms(1))).empty());
+  CHECK(effect_names(d.after(ms(1))) == "kill_guard");
 }
 
 TEST_CASE("for a stop requested before exec, the guard's timeout counts from COMMAND's start") {

@@ -132,6 +132,29 @@ TEST_CASE("COMMAND's exit is always reported before the end of the job") {
   });
 }
 
+TEST_CASE("a stop repeats a forwarded stop signal only once the grace period has passed") {
+  for (const bool has_passed : {false, true}) {
+    CAPTURE(has_passed);
+    enforce(
+        [] { count_sigterm(0); },
+        [has_passed](Enforcer& enforcer, Listener&, TimePoint now) {
+          const std::atomic<int>& signals = shared_state->stop_signals[0];
+          await({0});
+          enforcer.forward(now, {SIGTERM, core::Recipient::session});
+          EXPECT_IN_CHILD(wait_until([&] { return signals == 1; }));
+
+          const TimePoint stop = now + (has_passed ? kGrace : kGrace / 2);
+          enforcer.tick(stop, {.stop = stop});
+          if (has_passed) {
+            EXPECT_IN_CHILD(wait_until([&] { return signals == 2; }));
+          } else {
+            EXPECT_IN_CHILD(test::holds_for(test::milliseconds(100), [&] { return signals == 1; }));
+          }
+          tick_until_finished(enforcer, {.stop = now, .kill = now});
+        });
+  }
+}
+
 TEST_CASE("leftovers in COMMAND's session are reported once and waited for") {
   enforce(
       [] {

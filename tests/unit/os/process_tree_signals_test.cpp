@@ -150,6 +150,31 @@ TEST_CASE("Scope::tree selects every descendant once, in any session") {
   }
 }
 
+TEST_CASE("a stop reaches only the processes that have no stop signal yet") {
+  for (const bool own_group : {false, true}) {
+    for (const Scope first : {Scope::main, Scope::session, Scope::tree}) {
+      CAPTURE(own_group);
+      CAPTURE(static_cast<int>(first));
+      const auto send = [first](ProcessTree& tree) {
+        tree.forward_stop_signal(kCounted, first);
+        tree.stop(kCounted, Scope::tree);
+        tree.stop(kCounted, Scope::tree);
+      };
+      in_child([&] { expect_counts(own_group, send, "11111"); });
+    }
+  }
+}
+
+TEST_CASE("a stop signal is repeated if it is forwarded again, or has been forgotten") {
+  const auto send = [](ProcessTree& tree) {
+    tree.forward_stop_signal(kCounted, Scope::session);
+    tree.forward_stop_signal(kCounted, Scope::session);
+    tree.forget_stop_signals();
+    tree.stop(kCounted, Scope::tree);
+  };
+  in_child([&] { expect_counts(true, send, "33313"); });
+}
+
 TEST_CASE("Scope::session still works after the main process has exited") {
   in_child([] {
     const test::Shared<Members> members;
