@@ -122,12 +122,15 @@ class Server {
     }
   }
 
-  /// Checks that the server starts again, has its data, and requires its password.
-  void restart(int signal = SIGTERM) {
+  void stop_and_start(int signal = SIGTERM) {
     run_->signal(signal);
     run_->wait();
     start();
+  }
 
+  /// Checks that the server starts again, has its data, and requires its password.
+  void restart(int signal = SIGTERM) {
+    stop_and_start(signal);
     CHECK(contains(job().run().err, phrase::kAlreadyDone));
     CHECK_EXIT(redlock({"-r", url(""), "job", "true"}).run(), exit_with(77));
     CHECK(contains(enter("MODULE LIST"), "empty") == (set_up_ == SetUp::both));
@@ -243,6 +246,22 @@ TEST_CASE("the manual's steps for persistence, and a password that is set later,
 
   server.restart(SIGKILL);
   CHECK(server.enter("CONFIG GET appendfsync") == "appendfsync\nalways\n");
+}
+
+TEST_CASE("the manual's command sets a password that the user default has overridden") {
+  const std::string command = "ACL SETUSER default resetpass >PASSWORD";
+  for (const std::string& page : {kServersPage, std::string("CHANGELOG.md")})
+    CHECK(contains(source_text(page), "`" + command + "`"));
+
+  Server server(each_set_up(), "", {"appendonly yes"});
+  server.save_user("default");
+  server.save("requirepass PASSWORD");
+  server.stop_and_start();
+
+  server.enter(command);
+  server.password = "PASSWORD";
+  server.save_user("default");
+  server.restart();
 }
 
 TEST_CASE("the manual's users survive a restart") {

@@ -78,7 +78,7 @@ TEST_CASE("kill -9 of the guard kills the whole tree, then releases the lock and
   ::kill(holder.guard(), SIGKILL);
   fixture.check_handoff();
   CHECK_EXIT(holder.wait(), exit_with(122));
-  CHECK(holder.err() != "");
+  CHECK(contains(holder.err(), "lease abandoned: the guard process was killed"));
   fixture.finish(contender);
 }
 

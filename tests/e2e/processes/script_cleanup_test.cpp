@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "support/document.h"
 #include "support/lock_run.h"
 #include "support/process.h"
 #include "support/requirements.h"
@@ -190,6 +191,20 @@ TEST_CASE("a nested run sends no stop signal to a process whose parent passes it
   stop_all(jobs);
   job.check("");
   CHECK(job.read("signals") == "TERM\n");
+}
+
+TEST_CASE("the manual's handler completes its cleanup despite a second TERM") {
+  const std::string handler = R"(trap 'trap "" TERM; cleanup; exit 1' TERM)";
+  CHECK(contains(source_text(kLimitsPage), handler));
+
+  for (const char* shell : {"sh", "bash"}) {
+    const std::string script =
+        "cleanup() { kill 0; sleep 0.1 && : > clean; }; " + handler + "; " + kStep;
+    std::list<Job> jobs;
+    Job& job = jobs.emplace_back(Stop::term, nested({{"job"}}, shell, script));
+    stop_all(jobs);
+    job.check(exit_with(1));
+  }
 }
 
 TEST_CASE("--max-run keeps its grace period after a pause of the runner, the guard and the job") {
