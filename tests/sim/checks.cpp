@@ -102,7 +102,7 @@ void Checks::check_wait(const Host& host, const core::Verdict& verdict) {
       Duration::milliseconds(450);
   // The outage limit is long enough for the drift of the host's clock to matter.
   limit = limit + host.command().outage_limit / 100;
-  // See Lease::attempt_deadline().
+  // "Several servers" in redlock-run-servers(7) allows this additional time.
   if (!host.command().occurrence.empty() && world_.servers.size() > 1)
     limit = limit + timing.node_timeout * 2;
   if (elapsed > limit) {

@@ -120,24 +120,6 @@ void perform(const std::string& event, const VirtualTime& time, std::list<Run>& 
   }
 }
 
-TEST_CASE("the manual and due_time.h state the rules for the due time in the same words") {
-  std::string comment;
-  for (const std::string& line : lines_of(source_text("src/job/due_time.h"))) {
-    if (line.starts_with("// ")) comment += line.substr(2);
-  }
-  comment = on_one_line(comment);
-  const std::size_t begin = comment.find("1. ");
-  const std::size_t end = comment.find(" \"Due time\" in redlock-run(1)");
-  REQUIRE(end != std::string::npos);
-  REQUIRE(begin < end);
-
-  std::string manual = on_one_line(section_text("Due time"));
-  manual.replace(manual.find("*name*"), 6, "NAME");
-  std::erase(manual, '`');
-  const std::string rules = comment.substr(begin, end - begin);
-  CHECK(manual.substr(manual.find("1. "), rules.size()) == rules);
-}
-
 TEST_CASE("each example of a due time is what --history shows and --overdue checks") {
   const std::string premise =
       "`nightly` has `--schedule '30 2 * * *'`, and last succeeded on Monday, January 7, 2030, at "

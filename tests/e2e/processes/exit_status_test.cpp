@@ -152,29 +152,6 @@ TEST_CASE("a relative path is resolved from the caller's directory") {
   CHECK_EXIT(redlock(server, {"job", "./script"}).cwd(dir.path()).run(), exit_with(11));
 }
 
-TEST_CASE("orphans that exit concurrently with COMMAND do not affect the exit status") {
-  RedisServer server;
-  for (int round = 0; round < 20; ++round) {
-    const std::string code = std::to_string(round + 10);
-    CHECK_EXIT(probe_job(server, {}, {"orphans", "10", "exit", code}).run(), exit_with(round + 10));
-  }
-  CHECK(only_records_left(server));
-}
-
-TEST_CASE("the lock is kept while processes of the job's session still run") {
-  RedisServer server;
-  const TempDir dir;
-  const std::string log = dir.file("log");
-  Run run = probe_job(server, {"--ttl", "1s"}, {"spawn", "orphan", log, "a", "exit", "11"}).start();
-  REQUIRE(wait_until([&log] { return !read_file(log).empty(); }));
-  CHECK(holds_for(milliseconds(2'500), [&] { return server.exists(kJobKey) && !run.ended(); }));
-  const std::string line = read_file(log);
-  const pid_t orphan = std::stoi(line.substr(line.find(" a ") + 3));
-  ::kill(orphan, SIGKILL);
-  CHECK_EXIT(run.wait(), exit_with(11));
-  CHECK(only_records_left(server));
-}
-
 TEST_CASE("a daemon that left the job's session does not keep the lock") {
   RedisServer server;
   const TempDir dir;

@@ -1,6 +1,6 @@
 // Differential test: random runs, pauses and marks go to the Lua scripts on a real server and to
-// the model that the tests of the due time use (unit/stored_job.h). What a monitor reads from them
-// must be equal after every step.
+// the model that the tests of the due time use (unit/job/stored_job.h). What a monitor reads from
+// them must be equal after every step.
 #include "unit/job/stored_job.h"
 
 #include <doctest/doctest.h>

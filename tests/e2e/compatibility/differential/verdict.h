@@ -41,17 +41,12 @@ inline std::string describe(const Scenario& scenario) {
 /// Each method returns a description of the fault, or an empty string.
 class Verdict {
  public:
-  /// `subject` is compared with the earlier releases.
-  explicit Verdict(Version subject = Version::current) : subject_(subject) {
-    std::erase_if(intended_, [subject](const Intended& entry) { return entry.last >= subject; });
-  }
-
   const std::vector<Intended>& intended() const { return intended_; }
 
   /// The unintended differences from the latest release that has any.
   std::string unintended(const Scenario& scenario, const Results& results) const {
     for (auto release = results.rbegin(); release != results.rend(); ++release) {
-      if (release->first >= subject_) continue;
+      if (release->first == Version::current) continue;
       if (std::string found = unintended(scenario, results, release->first); !found.empty())
         return found;
     }
@@ -73,7 +68,7 @@ class Verdict {
   /// The differences from `release` that no intended one, other than `ignored`, explains.
   std::string unintended(const Scenario& scenario, const Results& results, Version release,
                          const Intended* ignored = nullptr) const {
-    const std::vector<Observation>& current = results.at(subject_);
+    const std::vector<Observation>& current = results.at(Version::current);
     for (std::size_t i = 0; i < scenario.steps.size(); ++i) {
       Comparison comparison{scenario, scenario.steps[i], results.at(release)[i], current[i]};
       if (i > 0) {
@@ -92,7 +87,6 @@ class Verdict {
     return "";
   }
 
-  Version subject_;
   std::vector<Intended> intended_ = intended_differences();
 };
 
