@@ -6,7 +6,7 @@
 --   #### TERM                    a term; its definition extends to the next heading
 --   - **TERM**: text             a one-paragraph definition, if all items have this form
 --
--- Images are omitted. The metadata must contain `version` and `date`.
+-- Images and the section "Contents" are omitted. The metadata must contain `version` and `date`.
 
 local stringify = pandoc.utils.stringify
 
@@ -53,6 +53,18 @@ local function link(element)
   local text = stringify(element.content)
   if text == heading or text == stringify(target) then return target end
   return element.content .. {pandoc.Str(' (see ')} .. target .. {pandoc.Str(')')}
+end
+
+-- The section consists of its heading and one list.
+local function without_contents(document)
+  for index, block in ipairs(document.blocks) do
+    if block.tag == 'Header' and block.identifier == 'contents' then
+      document.blocks:remove(index + 1)
+      document.blocks:remove(index)
+      break
+    end
+  end
+  return document
 end
 
 local function short_definitions(list)
@@ -159,6 +171,7 @@ end
 
 -- Code is converted last, because the column widths are computed from its text.
 return {
+  {Pandoc = without_contents},
   {Link = link, BulletList = short_definitions},
   {Table = boxed_table},
   {Pandoc = structure},

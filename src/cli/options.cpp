@@ -258,7 +258,7 @@ std::vector<std::string> extract_command(CommandLine& line, config::GetEnv get_e
   if (args.empty()) {
     const char* const hint = parse_integer<unsigned>(*line.name)
                                  ? ", because there is no descriptor form as in flock; see \"Shell "
-                                   "scripts\" in redlock-run-recipes(7)"
+                                   "scripts\" in redlock-run-convert(7)"
                                  : "";
     fail(fmt::format("COMMAND is missing: '{}' was parsed as NAME{}", *line.name, hint));
   }

@@ -39,7 +39,7 @@ constexpr Hint kFlockErrors[] = {
     {"-s,--shared", "there is no shared lock; omit -s or --shared to take the exclusive lock"},
     {"-u,--unlock",
      "there is no descriptor form, and therefore no -u or --unlock: the lock is released when "
-     "COMMAND exits; see \"Shell scripts\" in redlock-run-recipes(7), or use --break NAME to "
+     "COMMAND exits; see \"Shell scripts\" in redlock-run-convert(7), or use --break NAME to "
      "remove the lock of another run"},
 };
 

@@ -83,6 +83,10 @@ std::string code_block(const std::string& page, const std::string& heading,
                     "code blocks of " + place_name(page, heading));
 }
 
+std::string conversion(const std::string& heading, const std::string& text) {
+  return code_block(kConvertPage, heading, text);
+}
+
 std::string recipe(const std::string& heading, const std::string& text) {
   return code_block(kRecipesPage, heading, text);
 }
@@ -126,7 +130,8 @@ std::string recipe_config() {
 
 std::set<std::string> recipe_titles() {
   std::set<std::string> titles;
-  for (const MarkdownSection& section : markdown_sections(source_text(kRecipesPage))) {
+  const std::string pages = source_text(kRecipesPage) + source_text(kConvertPage);
+  for (const MarkdownSection& section : markdown_sections(pages)) {
     if (section.level > 1 && !std::ranges::all_of(section.code_blocks, is_transcript)) {
       titles.insert(section.heading);
     }
@@ -136,7 +141,7 @@ std::set<std::string> recipe_titles() {
 
 std::vector<std::pair<std::string, std::string>> replacements() {
   std::vector<std::pair<std::string, std::string>> pairs;
-  for (const std::string& line : lines_of(recipe("Replacing other lock wrappers", "cronlock "))) {
+  for (const std::string& line : lines_of(conversion("Other lock wrappers", "cronlock "))) {
     if (line.starts_with("    ")) {
       REQUIRE(!pairs.empty());
       pairs.back().second = line.substr(4);

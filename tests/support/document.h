@@ -14,7 +14,9 @@
 namespace redlock::test {
 
 inline const std::string kReadme = "README.md";
+inline const std::string kConvertPage = "man/redlock-run-convert.7.md";
 inline const std::string kGuidePage = "man/redlock-run-guide.7.md";
+inline const std::string kInstallPage = "man/redlock-run-install.7.md";
 inline const std::string kLimitsPage = "man/redlock-run-limits.7.md";
 inline const std::string kRecipesPage = "man/redlock-run-recipes.7.md";
 inline const std::string kReferencePage = "man/redlock-run.1.md";
@@ -33,7 +35,8 @@ std::string source_text(const std::string& path);
 /// any level. Transcripts are ignored. Fails the test and lists the candidates otherwise.
 std::string code_block(const std::string& page, const std::string& heading,
                        const std::string& text);
-/// code_block() for redlock-run-recipes(7), redlock-run-guide(7) and the whole README.
+/// code_block() for kConvertPage, kRecipesPage, kGuidePage and the whole README.
+std::string conversion(const std::string& heading, const std::string& text);
 std::string recipe(const std::string& heading, const std::string& text);
 std::string guide(const std::string& heading, const std::string& text);
 std::string readme_block(const std::string& text);
@@ -51,7 +54,7 @@ std::vector<std::string> explained_messages();
 
 /// The configuration file that redlock-run-recipes(7) assumes.
 std::string recipe_config();
-/// The headings in redlock-run-recipes(7) that have a code block other than a transcript.
+/// The headings in kRecipesPage and kConvertPage that have a code block other than a transcript.
 std::set<std::string> recipe_titles();
 /// Pairs of another wrapper's command line and its documented redlock-run equivalent.
 std::vector<std::pair<std::string, std::string>> replacements();

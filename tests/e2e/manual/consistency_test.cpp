@@ -7,6 +7,7 @@
 #include <filesystem>
 #include <regex>
 #include <set>
+#include <span>
 #include <sstream>
 #include <string>
 #include <string_view>
@@ -184,7 +185,7 @@ TEST_CASE("the README and the manual mention only existing options") {
   for (const std::string& path : user_documents()) {
     CAPTURE(path);
     const Names options = options_in_document(path, help);
-    CHECK(options.size() >= 5);
+    CHECK(options.size() >= (path == kInstallPage ? 2 : 5));
     for (const std::string& option : options) {
       CHECK_MESSAGE(help.options.contains(option), "no such option: '" << option << "'");
     }
@@ -194,12 +195,7 @@ TEST_CASE("the README and the manual mention only existing options") {
 /// Packages install to /usr/bin, and source builds to /usr/local/bin.
 TEST_CASE("only the installation instructions depend on where the program is installed") {
   for (const std::string& path : user_documents()) {
-    std::string chapter;
-    for (const std::string& line : lines_of(source_text(path))) {
-      if (line.starts_with("## ")) chapter = line;
-      if (contains(line, "/bin/redlock"))
-        CHECK_MESSAGE(chapter == "## Install and uninstall", line);
-    }
+    CHECK_MESSAGE(contains(source_text(path), "/bin/redlock") == (path == kInstallPage), path);
   }
 }
 
@@ -208,7 +204,7 @@ TEST_CASE("every crontab line for a scheduled job uses -q, --schedule and -c, an
   std::string text = redlock({"-h"}).run().out;
   CHECK(contains(text, " * * * redlock-run "));
   for (const std::string& path : user_documents()) text += source_text(path);
-  text = replace_all(text, guide("Keep a worker alive", "redlock-run "), "");
+  text = replace_all(text, conversion("Keep a worker alive", "redlock-run "), "");
   int seen = 0;
   for (const std::string& line : lines_of(text)) {
     const std::size_t program = line.find("redlock-run ");
@@ -242,6 +238,48 @@ TEST_CASE("links lead to existing files and headings in the source tree") {
   }
 }
 
+TEST_CASE("each long page of the manual opens with a list of its sections") {
+  for (const std::string& path : user_documents()) {
+    const std::string text = source_text(path);
+    if (path == kReadme || lines_of(text).size() < 150) continue;
+    CAPTURE(path);
+    const std::vector<MarkdownSection> sections = markdown_sections(text);
+    const MarkdownSection& contents = sections.at(1);
+    REQUIRE(contents.heading == "Contents");
+
+    std::size_t position = 0;
+    for (const MarkdownSection& section : std::span(sections).subspan(2)) {
+      if (section.level > 3 || section.heading == "See also") continue;
+      const std::string link = fmt::format("[{}](#{})", section.heading, section.anchor());
+      position = contents.prose.find(link, position);
+      REQUIRE_MESSAGE(position != std::string::npos, "missing or out of order: " << link);
+    }
+  }
+}
+
+TEST_CASE("messages, comments and packaged files refer to existing pages and sections") {
+  const std::regex adjacent_literals(R"("\n +")");
+  // The heading is optional, and is either quoted or in upper case.
+  const std::regex reference(
+      R"re((?:(?:"([\w ]+)\\?"|([A-Z]+)) in )?(redlock-run[a-z-]*)\(([17])\))re");
+  Launch search({"grep", "-rhE", "-B1", R"(redlock-run[a-z-]*\([17]\))", "src", "scripts"});
+  const std::string text =
+      std::regex_replace(search.cwd(RR_SOURCE_DIR).run().out, adjacent_literals, "");
+
+  int headings = 0;
+  for (std::sregex_iterator match(text.begin(), text.end(), reference), end; match != end;
+       ++match) {
+    INFO(match->str());
+    const std::string page = source_text(fmt::format("man/{}.{}.md", match->str(3), match->str(4)));
+    const MarkdownSection named{.heading = match->str(1) + match->str(2)};
+    if (named.heading.empty()) continue;
+    ++headings;
+    CHECK(std::ranges::count(markdown_sections(page), named.anchor(), &MarkdownSection::anchor) ==
+          1);
+  }
+  CHECK(headings >= 10);
+}
+
 TEST_CASE("the README and the manual are installed with the targets of their links") {
   const TempDir prefix;
   CHECK_EXIT(cmake_install(prefix.path()).run(), exit_with(0));
@@ -264,6 +302,7 @@ TEST_CASE("each page is installed as a man page with the version, all its code, 
         Launch({"sh", "-c", "mandoc -T ascii \"$0\" | sed 's/.\b//g'", page}).run().out;
     CHECK(contains(text, "\nredlock-run " + program_release() + " "));
     CHECK(!contains(text, ".md"));
+    CHECK(!contains(text, "CONTENTS"));
     const std::string source = source_text(path);
     CHECK(contains(text, "+---") == contains(source, "|---"));
     for (const MarkdownSection& section : markdown_sections(source)) {

@@ -42,7 +42,7 @@ inline Run start_cron(const Sandbox& sandbox, const std::string& crontab, const 
 
 /// `lines`, after the PATH that the guide prescribes.
 inline std::string with_path(const std::string& lines) {
-  return line_in(guide("Convert a crontab", "PATH="), "PATH=") + "\n" + lines;
+  return line_in(guide("A first job", "PATH="), "PATH=") + "\n" + lines;
 }
 
 }  // namespace redlock::test

@@ -1,4 +1,4 @@
-// Runs the commands of redlock-run-guide(7) verbatim. guide_conversion_test.cpp,
+// Runs the commands of redlock-run-guide(7) verbatim. convert_crontab_test.cpp,
 // recipes_cron_test.cpp and recipes_monitoring_test.cpp run its crontabs.
 #include <doctest/doctest.h>
 #include <signal.h>
@@ -44,7 +44,7 @@ TEST_CASE("guide: a failed job is acknowledged") {
              exit_with(1));
   const Launch monitor = sandbox.shell("redlock-run -q --history --overdue 15m");
   CHECK_EXIT(monitor.run(), exit_with(1));
-  run_procedure(sandbox, guide("Investigate a problem", "--pause 1s"));
+  run_procedure(sandbox, guide("Acknowledge an alarm", "--pause 1s"));
   CHECK(wait_until([&] {
     return sandbox.shell("redlock-run --status nightly").run().termination == exit_with(0);
   }));
@@ -89,7 +89,8 @@ TEST_CASE("guide: a job is rerun after a failure, after a success and during a c
   run_procedure(sandbox, forget + "redlock-run --once-per 1h nightly true");
   CHECK(contains(sandbox.shell("redlock-run --status nightly").run().out, "free again in"));
   CHECK_EXIT(rerun.run(), exit_with(75));
-  run_procedure(sandbox, guide("Rerun a job", "--break nightly"));
+  const std::string end_cooldown = recipe("Jobs without a fixed schedule", "--break");
+  run_procedure(sandbox, replace_all(end_cooldown, "refresh", "nightly"));
   CHECK_EXIT(rerun.run(), exit_with(0));
   CHECK(sandbox.ran() == "nightly: report\nnightly: report\n");
 }
@@ -169,7 +170,7 @@ TEST_CASE("guide: a shell under the lock keeps pipelines out, and can deploy dur
   const std::string typed = "env -u REDLOCK_TOKEN " + deploy + "pipeline\n" + FreezeSteps().pause +
                             deploy + "fix\nexit\n";
 
-  CHECK_EXIT(sandbox.shell(guide("Deploy a fix during a freeze", "bash")).stdin_text(typed).run(),
+  CHECK_EXIT(sandbox.shell(recipe("Deploy a fix during a freeze", "bash")).stdin_text(typed).run(),
              exit_with(0));
   CHECK_SAFETY(sandbox.ran() == "deploy-production: deploy.sh [fix]\n");
 }
@@ -195,16 +196,12 @@ TEST_CASE("guide: a changed schedule causes a false alarm only if it postpones t
   struct Example {
     std::string schedule;
     std::int64_t next_run;
-    std::string rest_of_row;
   };
-  const std::vector<Example> examples{
-      {"0 1 * * *", kDay - kHour - 30 * kMinute, "Tuesday 01:00 | none"},
-      {"0 4 * * *", kDay + kHour + 30 * kMinute, "Tuesday 04:00 | from Tuesday 02:45"},
-      {"30 2 * * 0", 6 * kDay, "Sunday 02:30 | from Tuesday 02:45"}};
+  const std::vector<Example> examples{{"0 1 * * *", kDay - kHour - 30 * kMinute},
+                                      {"0 4 * * *", kDay + kHour + 30 * kMinute},
+                                      {"30 2 * * 0", 6 * kDay}};
   for (const Example& example : examples) {
     CAPTURE(example.schedule);
-    CHECK(contains(source_text(kGuidePage),
-                   "| `" + example.schedule + "` | " + example.rest_of_row + " |"));
     RedisServer server;
     VirtualTime time(server);
     const auto monitor_at = [&time](std::int64_t seconds) {

@@ -54,7 +54,9 @@ class NewHost {
     return follow("find /usr/local -name host -prune -o " + expression + " -print");
   }
 
-  void remove_program() const { follow("groupdel() { :; }\n" + guide("Uninstall", "groupdel")); }
+  void remove_program() const {
+    follow("groupdel() { :; }\n" + code_block(kInstallPage, "Uninstall", "groupdel"));
+  }
 
   Sandbox sandbox{kGroupMember};
 };
@@ -70,7 +72,7 @@ TEST_CASE("the README's trial needs neither an installation nor a configuration 
   CHECK(result.out + result.err == "locked\n");
 }
 
-TEST_CASE("the README's command installs and upgrades the program, and the guide's remove it") {
+TEST_CASE("the README's command installs and upgrades the program, and the manual's remove it") {
   SKIP_UNLESS(is_privileged());
   const NewHost host;
   host.check_install_and_upgrade(readme_block("install redlock-run"));
@@ -80,7 +82,7 @@ TEST_CASE("the README's command installs and upgrades the program, and the guide
   CHECK(!host.sandbox.exists("/etc/redlock-run.conf"));
 }
 
-TEST_CASE("a tarball is installed and upgraded, and the guide lists all its files for removal") {
+TEST_CASE("a tarball is installed and upgraded, and the manual lists all its files for removal") {
   SKIP_UNLESS(is_privileged());
   const NewHost host;
   const TempDir dir;
@@ -90,18 +92,19 @@ TEST_CASE("a tarball is installed and upgraded, and the guide lists all its file
   CHECK_EXIT(Launch({"sh", "-c", pack}).cwd(dir.path()).run(), exit_with(0));
   host.sandbox.write("/srv/FILE", read_file(dir.file("FILE")));
 
-  host.check_install_and_upgrade(guide("Packages", "tar "));
+  host.check_install_and_upgrade(code_block(kInstallPage, "Packages", "tar "));
 
   host.remove_program();
-  host.follow(guide("Uninstall", "share/doc"));
+  host.follow(code_block(kInstallPage, "Uninstall", "share/doc"));
   CHECK(host.installed("-type f") == "");
 }
 
 TEST_CASE("all users can read what cmake installs") {
   const TempDir prefix;
   // As in cmake_install(), naming the component preserves the manifest of the user's installation.
-  const std::string command = replace_all(value_in(guide("From the source tree", "cmake"), "sudo "),
-                                          "build/release", ". --component Unspecified");
+  const std::string command =
+      replace_all(value_in(code_block(kInstallPage, "From the source tree", "cmake"), "sudo "),
+                  "build/release", ". --component Unspecified");
   CHECK_EXIT(Launch({"sh", "-c", command})
                  .cwd(std::filesystem::path(binary()).parent_path())
                  .env("DESTDIR", prefix.path())
@@ -123,8 +126,8 @@ TEST_CASE("a user can install and configure the program without root access") {
   host.follow(
       "install -D -o app -m 600 -t .config /etc/redlock-run.conf; rm /etc/redlock-run.conf");
 
-  const std::string script =
-      guide("Without root access", "install ") + ".local/bin/redlock-run job true";
+  const std::string script = code_block(kInstallPage, "Without root access", "install ") +
+                             ".local/bin/redlock-run job true";
   CHECK_EXIT(host.sandbox.shell(script).env("HOME", "/srv").run(), exit_with(0));
 }
 

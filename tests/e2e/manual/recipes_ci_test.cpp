@@ -192,7 +192,7 @@ TEST_CASE("CI: a deployment can call the recipes for scripts and migrations") {
     const Sandbox& sandbox = runner.sandbox;
     for (const char* stub : {"/srv/import.real", "/srv/migrate", "/srv/serve"})
       sandbox.install_stub(stub);
-    sandbox.write("/srv/import", recipe("Locking a whole script", "redlock-run "), 0755);
+    sandbox.write("/srv/import", conversion("Locking a whole script", "redlock-run "), 0755);
     sandbox.write("/srv/start", recipe("Database migration", "exec ./serve"), 0755);
     runner.set_deployment("./import 1 && VERSION=1 ./start\n");
     CHECK_EXIT(runner.deployment(github).run(), exit_with(0));

@@ -188,7 +188,7 @@ TEST_CASE(
   Sandbox sandbox(kGroupMember);
   sandbox.remove("/etc/redlock-run.conf");
   sandbox.install_stub("/srv/report.real");
-  sandbox.write("/srv/report", recipe("Locking a whole script", "redlock-run "), 0755);
+  sandbox.write("/srv/report", conversion("Locking a whole script", "redlock-run "), 0755);
   const auto with_options = [&sandbox](const std::string& options) {
     const std::string last = R"("-w", "2h")";
     return pod_container(sandbox, replace_all(cron_job_manifest(), last, last + ", " + options))

@@ -1,4 +1,4 @@
-// Runs the documented crontabs under Debian's cron. guide_conversion_test.cpp has those that depend
+// Runs the documented crontabs under Debian's cron. convert_crontab_test.cpp has those that depend
 // on the host or the date.
 #include <doctest/doctest.h>
 
@@ -50,7 +50,8 @@ TEST_CASE("the introductory crontab runs once each night, and the other host lea
   Sandbox sandbox(root_and_group_member());
   sandbox.write("/srv/report", "#!/bin/sh\necho $REDLOCK_OCCURRENCE | tee -a /srv/ran\n", 0755);
   const std::string crontab = readme_block(kNightlyLine);
-  CHECK(guide("Convert a crontab", kNightlyLine) == crontab);
+  CHECK(guide("A first job", kNightlyLine) == crontab);
+  CHECK(conversion("Convert a crontab", kNightlyLine) == crontab);
   CHECK(code_block(kReferencePage, "Examples", kNightlyLine) == crontab);
   const NightlyZones zones;
   std::string expected;
@@ -107,8 +108,9 @@ TEST_CASE("converted lines keep their quotes, % and input, and record a failure 
   sandbox.write("/usr/local/bin/mail", "#!/bin/sh\necho \"$*: $(cat)\" >> /srv/sent\n", 0755);
   sandbox.write("/usr/local/bin/dump-db", "#!/bin/sh\nexit 3\n", 0755);
   const std::string zone = NightlyZones().first_night();
-  const std::string crontab = with_path(
-      guide("Quoting", "stamp") + guide("Does status 0 mean that the work is done?", "pipefail"));
+  const std::string crontab =
+      with_path(conversion("Quoting", "stamp") +
+                conversion("Does status 0 mean that the work is done?", "pipefail"));
   for (const long long requests : {6, 3}) {
     run_cron(sandbox, crontab, zone, requests);
     CHECK(sandbox.ran() == "stamp: date [+%F %R]\n");
@@ -128,7 +130,7 @@ TEST_CASE("jobs that shared a lock file run one after the other on two hosts, ev
       "#!/bin/sh\necho begin >> ran\nuntil [ -e go ]; do sleep 0.02; done\necho end >> ran\n",
       0755);
   sandbox.install_stub("/srv/vacuum");
-  const std::string crontab = guide("Jobs that share a lock file", "redlock-run ");
+  const std::string crontab = conversion("Jobs that share a lock file", "redlock-run ");
   const std::string zone = NightlyZones().first_night();
 
   // Without its second line, the first host cannot get both jobs.
@@ -146,7 +148,7 @@ TEST_CASE("jobs that shared a lock file run one after the other on two hosts, ev
   CHECK(sandbox.mail() == "");
 }
 
-TEST_CASE("the forms that the guide warns about hide a failure, and their replacements do not") {
+TEST_CASE("the forms that the manual warns about hide a failure, and their replacements do not") {
   SKIP_UNLESS(is_privileged());
   SKIP_UNLESS(has_program("dash", "dash"));
   const Sandbox sandbox(kGroupMember);
@@ -154,7 +156,7 @@ TEST_CASE("the forms that the guide warns about hide a failure, and their replac
   sandbox.write("/usr/local/bin/cleanup", "#!/bin/sh\n", 0755);
   const auto check_status = [&sandbox](const std::string& command, int status) {
     CAPTURE(command);
-    CHECK(contains(source_text(kGuidePage), "`" + command + "`"));
+    CHECK(contains(source_text(kConvertPage), "`" + command + "`"));
     CHECK_EXIT(
         sandbox.launch({"redlock-run", "job", "-c", command}).env("SHELL", "/bin/dash").run(),
         exit_with(status));
@@ -177,7 +179,7 @@ TEST_CASE("dispatcher: one host starts it each minute, although an earlier task 
   // The server's clock cannot advance, and a run would report the difference.
   sandbox.server().command({"ACL", "SETUSER", "default", "-time"});
   const std::string line =
-      line_in(recipe("A dispatcher that runs every minute", "schedule:run"), "redlock-run ");
+      line_in(conversion("A dispatcher that runs every minute", "schedule:run"), "redlock-run ");
   const std::string command = line.substr(line.find("redlock-run "));
   // The output goes to a file, because the tasks would keep a pipe open until they end.
   const auto dispatch_at = [&](long time) {
@@ -219,7 +221,7 @@ void check_generated_crontab(std::string crontab, const std::string& placeholder
 TEST_CASE("Ansible: the task's line runs the job on only one of two hosts") {
   SKIP_UNLESS(is_privileged());
   SKIP_UNLESS(has_program("cron", "cron"));
-  const std::string tasks = recipe("Ansible and whenever", "ansible.builtin.cron");
+  const std::string tasks = conversion("Ansible and whenever", "ansible.builtin.cron");
   const std::string path = string_in(tasks, "- ansible.builtin.cron: ");
   const std::string times =
       string_in(tasks, "minute: ") + " " + string_in(tasks, "hour: ") + " * * *";
@@ -231,7 +233,7 @@ TEST_CASE("Ansible: the task's line runs the job on only one of two hosts") {
 TEST_CASE("whenever: the template's line runs the job on only one of two hosts") {
   SKIP_UNLESS(is_privileged());
   SKIP_UNLESS(has_program("cron", "cron"));
-  const std::string file = recipe("Ansible and whenever", "set :job_template");
+  const std::string file = conversion("Ansible and whenever", "set :job_template");
   const auto quoted_after = [&file](const std::string& key) {
     const std::string line = line_in(file, key + " '");
     const std::size_t begin = line.find(key + " '") + key.size() + 2;
@@ -252,7 +254,7 @@ TEST_CASE("a file in /etc/cron.d runs its job as the named user, on only one of 
   sandbox.write("/srv/report", "#!/bin/sh\nid -un >> /srv/ran\n", 0755);
   const std::string zone = NightlyZones().first_night();
   const std::string path = "/etc/cron.d/report";
-  const std::string content = file_in(recipe("cron.d and cron.daily", path), path);
+  const std::string content = file_in(conversion("cron.d and cron.daily", path), path);
   sandbox.write(path, "TZ=" + zone + "\n" + content);
   for (const long long requests : {2, 1}) {
     run_cron(sandbox, "", zone, requests);

@@ -18,7 +18,13 @@ namespace {
 
 TEST_CASE("every recipe has a test") {
   const std::set<std::string> tested{
+      // convert_crontab_test.cpp
+      "Convert a crontab", "Can a test skip the work?", "Are all hosts switched together?",
+      "Keep a worker alive",
+      // guide_test.cpp
+      "Deploy a fix during a freeze",
       // recipes_cron_test.cpp
+      "Does status 0 mean that the work is done?", "Quoting", "Jobs that share a lock file",
       "A dispatcher that runs every minute", "cron.d and cron.daily", "Ansible and whenever",
       "Retries on other hosts", "Catching up and retrying by polling", "A preferred host",
       "A warning status that counts as success",
@@ -29,16 +35,16 @@ TEST_CASE("every recipe has a test") {
       // recipes_cron_test.cpp
       "Healthchecks and other ping services",
       // recipes_systemd_test.cpp
-      "Existing systemd timer", "systemd timer", "Leader election",
-      // recipes_script_test.cpp
+      "Convert a systemd timer", "systemd timer", "Retries with systemd", "Leader election",
+      // convert_script_test.cpp
       "Locking one command", "Locking a whole script", "Locking part of a script",
       // recipes_ci_test.cpp
       "GitHub Actions", "GitLab CI/CD", "A pool of machines",
       // recipes_container_test.cpp
       "Container image", "Database migration", "Kubernetes init container",
       "Kubernetes CronJob in two clusters",
-      // recipes_other_wrappers_test.cpp
-      "Replacing other lock wrappers"};
+      // convert_other_wrappers_test.cpp
+      "Other lock wrappers"};
   const std::set<std::string> titles = recipe_titles();
   for (const std::string& title : titles) {
     CHECK_MESSAGE(tested.contains(title), "test the recipe '"
@@ -140,7 +146,7 @@ TEST_CASE("the man page's examples work as documented") {
   std::vector<std::string> ran = lines_of(sandbox.ran());
   std::ranges::sort(ran);
   CHECK(ran == std::vector<std::string>{"deploy: deploy.sh [production]", "migrate: migrate"});
-  const std::string upgrade = code_block(kLimitsPage, "Upgrading", "redlock-run --version");
+  const std::string upgrade = code_block(kInstallPage, "Upgrade", "redlock-run --version");
   CHECK_EXIT(sandbox.launch({"sh", "-ec", upgrade}).run(), exit_with(0));
 }
 

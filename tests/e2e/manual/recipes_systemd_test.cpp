@@ -44,10 +44,10 @@ struct TimerRecipe {
 
 /// The code blocks of the recipe for an existing timer.
 struct ExistingTimerRecipe {
-  std::string units = recipe("Existing systemd timer", "# /usr/lib/systemd/system/");
-  std::string drop_in = recipe("Existing systemd timer", "one-host.conf");
-  std::string several_commands = recipe("Existing systemd timer", "ExecStartPre=");
-  std::string retries = recipe("Existing systemd timer", "Restart=on-failure");
+  std::string units = conversion("Convert a systemd timer", "# /usr/lib/systemd/system/");
+  std::string drop_in = conversion("Convert a systemd timer", "one-host.conf");
+  std::string several_commands = conversion("Convert a systemd timer", "ExecStartPre=");
+  std::string retries = recipe("Retries with systemd", "Restart=on-failure");
 };
 
 /// `units` with `options` at the end of REDLOCK_OPTIONS.
@@ -346,7 +346,7 @@ TEST_CASE("existing timer: a host that fails its condition leaves the run to the
   SKIP_UNLESS(has_program("systemctl", "systemd"));
   const CleanupTimer timer;
   const std::string condition = "ExecCondition=is-primary";
-  CHECK(contains(source_text(kRecipesPage), "`" + condition + "`"));
+  CHECK(contains(source_text(kConvertPage), "`" + condition + "`"));
   timer.add(condition + "\n");
   timer.sandbox.write("/usr/local/bin/is-primary", "#!/bin/sh\n[ -e /run/primary ]\n", 0755);
   const SystemdHost standby(timer.sandbox);

@@ -23,6 +23,16 @@ void prepare_four_jobs(TranscriptHosts& hosts) {
   hosts.runner.start("web3", "redlock-run --schedule '55 * * * *' backup sleep 600");
 }
 
+void prepare_first_job(TranscriptHosts& hosts) {
+  hosts.sandbox.install_stub("/srv/report");
+  hosts.time.advance_to(6 * VirtualTime::kHour + 30 * VirtualTime::kMinute);
+}
+
+void prepare_first_success(TranscriptHosts& hosts) {
+  prepare_first_job(hosts);
+  hosts.runner.run("web1", value_in(transcript(kGuidePage, "A first job", "web1$"), "web1$ "));
+}
+
 void prepare_hung_job(TranscriptHosts& hosts) {
   hosts.runner.start("web2", "redlock-run --schedule '30 2 * * *' nightly sleep 600");
 }
@@ -44,6 +54,10 @@ void prepare_freeze(TranscriptHosts& hosts) {
   hosts.time.advance_to(25 * VirtualTime::kMinute);
 }
 
+void prepare_server_without_password(TranscriptHosts& hosts) {
+  hosts.sandbox.server().command({"ACL", "SETUSER", "default", "nopass"});
+}
+
 void prepare_persistent_server(TranscriptHosts& hosts) {
   hosts.use_real_clock();
   hosts.sandbox.server().command({"CONFIG", "SET", "appendonly", "yes", "appendfsync", "always"});
@@ -54,12 +68,16 @@ TEST_CASE("every transcript shows what the program prints") {
   // Only a transcript that depends on earlier runs or on files needs an entry.
   const std::map<std::string, void (*)(TranscriptHosts&)> preparations{
       {transcript(kReadme, kWholePage, "\norders "), prepare_four_jobs},
+      {transcript(kReadme, kWholePage, " -r "), prepare_server_without_password},
+      {transcript(kGuidePage, "A first job", "web1$"), prepare_first_job},
+      {transcript(kGuidePage, "A first job", "--history"), prepare_first_success},
+      {transcript(kGuidePage, "A first job", "--pause"), prepare_first_success},
       {transcript(kGuidePage, "Stop a hung job", "--status nightly"), prepare_hung_job},
       {transcript(kGuidePage, "Investigate a problem", "--history"), prepare_miss_and_failure},
       {transcript(kGuidePage, "Rerun a job", "nightly"), prepare_miss_and_failure},
       {transcript(kGuidePage, "Freeze for a deployment", "--list"), prepare_freeze},
       {transcript(kGuidePage, "Freeze for a deployment", "--resume"), prepare_freeze},
-      {transcript(kTroubleshootingPage, "First steps", "--check"), prepare_persistent_server},
+      {transcript(kTroubleshootingPage, "Check a host", "--check"), prepare_persistent_server},
   };
   for (const std::string& page : user_documents()) {
     for (const std::string& block : every_transcript(page, kWholePage)) {

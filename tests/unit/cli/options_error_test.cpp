@@ -160,7 +160,7 @@ TEST_CASE("the descriptor form of flock is refused with a reference to the recip
     const UsageError error = usage_error(args);
     CHECK(error.code == 64);
     CHECK(contains(error.message, "there is no descriptor form"));
-    CHECK(contains(error.message, "\"Shell scripts\" in redlock-run-recipes(7)"));
+    CHECK(contains(error.message, "\"Shell scripts\" in redlock-run-convert(7)"));
   }
   CHECK(!contains(usage_error({"job"}).message, "descriptor"));
 }

@@ -24,9 +24,8 @@ class CronFleet {
  public:
   CronFleet() {
     sandbox.write("/srv/ahead.so", read_file(RR_CLOCK_AHEAD));
-    sandbox.write("/usr/local/bin/is-primary", "#!/bin/sh\ngrep -qw $(hostname) /srv/primary\n",
-                  0755);
-    for (const char* job : {"backup", "bill", "report", "vacuum"}) write_job(job);
+    write_test("is-primary", "grep -qw $(hostname) /srv/primary");
+    for (const char* job : {"backup", "bill", "report", "vacuum", "import"}) write_job(job);
   }
 
   /// Writes /srv/`name`, with further commands before and after its log entry.
@@ -38,10 +37,16 @@ class CronFleet {
                   0755);
   }
 
+  /// Installs a test that runs `command`, but fails silently on the host "broken".
+  void write_test(const std::string& name, const std::string& command) const {
+    sandbox.write("/usr/local/bin/" + name,
+                  "#!/bin/sh\n[ $(hostname) != broken ] || exit 1\n" + command + "\n", 0755);
+  }
+
   /// `hosts` are separated by spaces.
   void set_primary(const std::string& hosts) const { sandbox.write("/srv/primary", hosts + "\n"); }
 
-  /// Advances to 02:30 on `day` of January.
+  /// Advances to 02:30 on `day` of January; 32 is February 1.
   void begin_night(int day) { advance_to((day - 7) * VirtualTime::kDay); }
   void advance_minutes(int minutes) { advance_to(seconds_ + minutes * VirtualTime::kMinute); }
 
@@ -108,12 +113,16 @@ class CronFleet {
 };
 
 std::string primary_line() {
-  return guide("Can every host do the work?", "is-primary");
+  return conversion("Can a test skip the work?", "is-primary");
 }
 
-/// Returns `code`, which the guide must quote in its prose.
-std::string quoted_in_guide(const std::string& code) {
-  CHECK_MESSAGE(contains(source_text(kGuidePage), "`" + code + "`"), code);
+std::string month_end_line() {
+  return conversion("Can a test skip the work?", "/srv/bill");
+}
+
+/// Returns `code`, which `page` must quote in its prose.
+std::string quoted_in(const std::string& page, const std::string& code) {
+  CHECK_MESSAGE(contains(source_text(page), "`" + code + "`"), code);
   return code;
 }
 
@@ -148,12 +157,12 @@ TEST_CASE("conversion: a script that tests the host loses no run unnoticed after
   const std::string without_host_test = replace_all(primary_line(), "is-primary && ", "");
 
   // Without either change, the run is lost silently.
-  fleet.write_job("backup", quoted_in_guide("is-primary || exit 0"));
+  fleet.write_job("backup", quoted_in(kConvertPage, "is-primary || exit 0"));
   fleet.run({"db2", "db1"}, without_host_test);
   CHECK(fleet.alarms() == "");
 
   fleet.begin_night(8);
-  fleet.write_job("backup", quoted_in_guide("is-primary || exit 1"));
+  fleet.write_job("backup", quoted_in(kConvertPage, "is-primary || exit 1"));
   fleet.run({"db2", "db1"}, primary_line());
   CHECK(fleet.alarms() == "");
 
@@ -169,7 +178,7 @@ TEST_CASE("conversion: a host that is out of service leaves the run to another, 
   SKIP_UNLESS(has_program("cron", "cron"));
   CronFleet fleet;
   const std::string line = guide("Take a host out of service", "redlock-run ");
-  const std::string flag = quoted_in_guide("/etc/no-jobs");
+  const std::string flag = quoted_in(kGuidePage, "/etc/no-jobs");
 
   // The hosts share their files, so the flag exists only while web1 runs.
   fleet.sandbox.write(flag, "");
@@ -183,32 +192,126 @@ TEST_CASE("conversion: a host that is out of service leaves the run to another, 
   CHECK_SAFETY(fleet.sandbox.ran() == "7 web2\n8 web1\n");
 }
 
-TEST_CASE("conversion: an idle day causes no alarm, but a failure on the day with work does") {
+TEST_CASE("conversion: a standby with a broken test takes the run only if the test is negated") {
   SKIP_UNLESS(is_privileged());
   SKIP_UNLESS(has_program("cron", "cron"));
   CronFleet fleet;
-  fleet.write_job("bill", "", "exit 1");
-  const std::string line = guide("Does status 0 mean that the work is done?", "/srv/bill");
+  fleet.set_primary("db1");
+  fleet.write_test("is-standby", "! is-primary");
+  fleet.write_job("backup", "is-primary || exit 1");
 
-  for (const int day : {29, 30}) {
+  fleet.run({"broken", "db1"}, primary_line());
+  CHECK(fleet.alarms() == "");
+
+  fleet.begin_night(8);
+  fleet.run({"broken", "db1"}, replace_all(primary_line(), quoted_in(kConvertPage, "is-primary &&"),
+                                           "! is-standby &&"));
+  CHECK(fleet.alarms().starts_with("backup: overdue by"));
+  CHECK_SAFETY(fleet.sandbox.ran() == "7 db1\n");
+}
+
+TEST_CASE("conversion: a broken test for work before redlock-run leaves the run to another host") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("cron", "cron"));
+  CronFleet fleet;
+  fleet.write_test("has-work", "test -e /srv/flag");
+  const std::string line = replace_all(primary_line(), "is-primary", "has-work");
+
+  fleet.sandbox.write("/srv/flag", "");
+  fleet.run({"broken", "web1", "web2"}, line);
+  CHECK(fleet.alarms() == "");
+
+  // An idle day causes the documented false alarm.
+  fleet.begin_night(8);
+  fleet.sandbox.remove("/srv/flag");
+  fleet.run({"broken", "web1", "web2"}, line);
+  CHECK(fleet.alarms().starts_with("backup: overdue by"));
+  CHECK_SAFETY(fleet.sandbox.ran() == "7 web1\n");
+}
+
+TEST_CASE("conversion: a test for work inside -c causes no alarm when idle, but one when broken") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("cron", "cron"));
+  CronFleet fleet;
+  fleet.write_test("count-orders", "cat /srv/count");
+  const std::string line = conversion("Can a test skip the work?", "count-orders");
+
+  fleet.sandbox.write("/srv/count", "0\n");
+  fleet.run({"web1", "web2"}, line);
+  CHECK(fleet.alarms() == "");
+
+  fleet.begin_night(8);
+  fleet.sandbox.write("/srv/count", "3\n");
+  fleet.run({"web1", "web2"}, line);
+  CHECK(fleet.alarms() == "");
+
+  fleet.begin_night(9);
+  fleet.run({"broken", "web1"}, line);
+  CHECK(fleet.alarms().starts_with("orders: overdue by"));
+  CHECK_SAFETY(fleet.sandbox.ran() == "8 web1\n");
+}
+
+TEST_CASE("conversion: a job for the month's last day stays failed until its rerun") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("cron", "cron"));
+  CronFleet fleet;
+  fleet.write_job("bill", "[ $(hostname) != broken ] || exit 1");
+  const auto run_nights = [&fleet](std::initializer_list<int> days, const char* first_host) {
+    for (const int day : days) {
+      fleet.begin_night(day);
+      fleet.run({first_host, "web2"}, month_end_line());
+    }
+  };
+
+  run_nights({28, 29, 30}, "web1");
+  const std::string first_report = fleet.alarms();
+  CHECK(contains(first_report, "did not start within"));
+  CHECK_MESSAGE(lines_of(first_report).size() == 1, first_report);
+
+  run_nights({31, 32, 33}, "broken");
+  const std::string reports = fleet.alarms();
+  CHECK_MESSAGE(reports.starts_with(first_report + "bill: overdue by"), reports);
+  CHECK(fleet.sandbox.ran() == "");
+
+  fleet.write_job("bill");
+  fleet.administer(replace_all(replace_all(guide("Rerun a job", "--forget"), "nightly", "bill"),
+                               "30 2 * * *", "*-*~1 02:30"));
+  fleet.administer(replace_all(value_in(month_end_line(), "30 2 * * * "), "--max-delay 1h ", ""));
+  const std::string rerun = fleet.sandbox.ran();
+  CHECK(rerun.starts_with("2 "));
+
+  run_nights({34, 58, 59, 60}, "web1");
+  CHECK(fleet.alarms() == reports);
+  CHECK_SAFETY(fleet.sandbox.ran() == rerun + "28 web1\n");
+}
+
+TEST_CASE("conversion: the line for the month's last day replaces a daily one with one report") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("cron", "cron"));
+  CronFleet fleet;
+  for (const int day : {31, 32}) {
     fleet.begin_night(day);
-    fleet.run({"web1", "web2"}, line);
-    CHECK(fleet.alarms() == "");
+    fleet.run({"web1"}, "30 2 * * * redlock-run -q --schedule '30 2 * * *' bill true\n");
   }
 
-  fleet.begin_night(31);
-  fleet.run({"web2", "web1"}, line);
-  CHECK(fleet.alarms().starts_with("bill: overdue by"));
-  CHECK_SAFETY(fleet.sandbox.ran() == "31 web2\n");
+  for (const int day : {33, 34, 35, 59, 60}) {
+    fleet.begin_night(day);
+    fleet.run({"web1", "web2"}, month_end_line());
+    const std::string reports = fleet.alarms();
+    CHECK(contains(reports, "under a different schedule"));
+    CHECK_MESSAGE(lines_of(reports).size() == 1, reports);
+  }
+  CHECK_SAFETY(fleet.sandbox.ran() == "28 web1\n");
 }
 
 TEST_CASE("conversion: with its own prefix, staging does not take the run from production") {
   SKIP_UNLESS(is_privileged());
   SKIP_UNLESS(has_program("cron", "cron"));
   CronFleet fleet;
-  const std::string line = guide("Convert a crontab", "redlock-run ");
-  fleet.sandbox.write("/srv/staging.conf",
-                      recipe_config() + quoted_in_guide("prefix = staging:") + "\n");
+  const std::string line = conversion("Convert a crontab", "redlock-run ");
+  fleet.sandbox.write(
+      "/srv/staging.conf",
+      recipe_config() + quoted_in(kTroubleshootingPage, "prefix = staging:") + "\n");
 
   fleet.run({"staging1", "staging2"}, "REDLOCK_RUN_CONFIG=/srv/staging.conf\n" + line);
   fleet.run({"web1", "web2"}, line);
@@ -223,7 +326,7 @@ TEST_CASE("conversion: a paused rollout runs each night's job once, without an a
   const std::string heading = "Are all hosts switched together?";
   // Every host can do the work, but only db1 has the old line.
   fleet.set_primary("db1 db2");
-  CHECK(contains(fleet.administer(guide(heading, "--pause")), "no job has this name"));
+  CHECK(contains(fleet.administer(conversion(heading, "--pause")), "no job has this name"));
 
   for (const int day : {8, 9}) {
     fleet.begin_night(day);
@@ -232,7 +335,7 @@ TEST_CASE("conversion: a paused rollout runs each night's job once, without an a
     CHECK(fleet.alarms() == "");
   }
 
-  CHECK(contains(fleet.administer(guide(heading, "--resume")), "skipped by a pause"));
+  CHECK(contains(fleet.administer(conversion(heading, "--resume")), "skipped by a pause"));
   CHECK(fleet.alarms() == "");
 
   fleet.begin_night(10);
@@ -246,8 +349,8 @@ TEST_CASE("conversion: a job that may be skipped causes no alarm while its share
   SKIP_UNLESS(has_program("cron", "cron"));
   CronFleet fleet;
   const std::string waiting =
-      line_in(guide("Jobs that share a lock file", "redlock-run "), "vacuum") + "\n";
-  const std::string line = replace_all(waiting, "-w inf", quoted_in_guide("-E 0"));
+      line_in(conversion("Jobs that share a lock file", "redlock-run "), "vacuum") + "\n";
+  const std::string line = replace_all(waiting, "-w inf", quoted_in(kConvertPage, "-E 0"));
 
   fleet.sandbox.server().set_px("lock:db", "another job", 600'000);
   fleet.run({"web1", "web2"}, line);
@@ -267,7 +370,7 @@ TEST_CASE("conversion: a worker has one copy, is replaced after it exits, and ca
   // The worker leaves a child behind, which must not keep the lock.
   fleet.write_job("worker", "echo started; sleep 600 &",
                   "until [ -e crash-$(hostname) ]; do sleep 0.05; done; exit 1");
-  const std::string line = guide("Keep a worker alive", "redlock-run ");
+  const std::string line = conversion("Keep a worker alive", "redlock-run ");
   const auto crash = [&sandbox](const std::string& host, Run& cron) {
     sandbox.write("/srv/crash-" + host, "");
     cron.run_until([&cron] { return children_of(cron.pid()).empty(); });

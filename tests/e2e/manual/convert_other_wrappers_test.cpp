@@ -49,7 +49,7 @@ TEST_CASE("flock equivalents match its status and output for a free, held and re
   sandbox.write("/usr/local/bin/report", "#!/bin/sh\necho \"in $PWD\"\nexit 3\n", 0755);
   int compared = 0;
   const std::regex row(R"(\| `(flock.*)` \| `(.*)` \|)");
-  for (const std::string& line : lines_of(source_text(kRecipesPage))) {
+  for (const std::string& line : lines_of(source_text(kConvertPage))) {
     std::smatch cells;
     if (!std::regex_match(line, cells, row)) continue;
     CAPTURE(line);

@@ -18,7 +18,7 @@ const std::string kFlockLines = "exec 9> /run/lock/import\nflock -n 9 || exit 1\
 const std::string kLogLock = "echo \"${REDLOCK_NAME-no lock}\" > /srv/lock\n";
 
 std::string script_wrapper() {
-  return recipe("Locking a whole script", "redlock-run ");
+  return conversion("Locking a whole script", "redlock-run ");
 }
 
 /// A script that locks a descriptor between `preamble` and `work`.
@@ -182,15 +182,15 @@ TEST_CASE("the three examples run the same programs before and after, and stop a
   sandbox.write("/srv/fetch-orders", print_call, 0755);
   sandbox.write("/srv/send-summary", print_call + "echo \"${REDLOCK_NAME-no lock}\"\n", 0755);
   sandbox.write("/srv/nightly-import", "#!/bin/sh -e\nimport-orders\necho continued\n", 0755);
-  sandbox.write("/srv/import-region", recipe(part, "\nfetch-orders"), 0755);
+  sandbox.write("/srv/import-region", conversion(part, "\nfetch-orders"), 0755);
 
   const std::vector<std::string> call{"PATH=/srv:/usr/bin:/bin", "./script", "north america"};
   for (const char* end : {"exit 0\n", "exit 5\n"}) {
     sandbox.write("/srv/import-orders", print_call + kLogLock + end, 0755);
-    host.check_equivalent("#!/bin/sh\n" + recipe("Locking one command", "flock "),
-                          "#!/bin/sh\n" + recipe("Locking one command", "redlock-run "), call);
-    host.check_wrapped(recipe("Locking a whole script", kFlockLines), call);
-    host.check_equivalent(recipe(part, "flock 9"), recipe(part, "redlock-run "), call);
+    host.check_equivalent("#!/bin/sh\n" + conversion("Locking one command", "flock "),
+                          "#!/bin/sh\n" + conversion("Locking one command", "redlock-run "), call);
+    host.check_wrapped(conversion("Locking a whole script", kFlockLines), call);
+    host.check_equivalent(conversion(part, "flock 9"), conversion(part, "redlock-run "), call);
     CHECK(sandbox.read("/srv/lock") == "import-lock\n");
   }
 }

@@ -1,4 +1,5 @@
-// Runs the steps of "Move to other servers" in redlock-run-guide(7), while hosts start their jobs.
+// Runs the steps of "Move to other servers" in redlock-run-servers(7), while hosts start their
+// jobs.
 #include <doctest/doctest.h>
 
 #include <cstddef>
@@ -51,7 +52,7 @@ class ServerMove {
   /// Runs the only block under the heading `title` that contains `text`.
   std::string follow(const std::string& host, const std::string& text,
                      const std::string& title = "Move to other servers") {
-    std::string block = guide(title, text);
+    std::string block = code_block(kServersPage, title, text);
     if (servers_.size() == 1) block = replace_all(block, "lock-1 lock-2 lock-3", "lock-1");
     return run(host, block);
   }
@@ -199,7 +200,7 @@ class ServerMove {
   std::int64_t elapsed_ = 0;
 };
 
-TEST_CASE("guide: a move to one or three other servers repeats no work and keeps the pauses") {
+TEST_CASE("a move to one or three other servers repeats no work and keeps the pauses") {
   SKIP_UNLESS(is_privileged());
   for (const std::size_t new_servers : all_or_sample<std::size_t>({1, 3}, 1)) {
     CAPTURE(new_servers);
@@ -211,12 +212,12 @@ TEST_CASE("guide: a move to one or three other servers repeats no work and keeps
   }
 }
 
-TEST_CASE("guide: a move without REPLICAOF repeats no work and keeps the pauses") {
+TEST_CASE("a move without REPLICAOF repeats no work and keeps the pauses") {
   SKIP_UNLESS(is_privileged());
   ServerMove move(1);
   move.restrict_new_servers();
   move.prepare_and_pause();
-  // The guide's block has one example of each kind of job.
+  // The manual's block has one example of each kind of job.
   move.run("web1", "export REDLOCK_RUN_CONFIG=/etc/redlock-run.new\nredlock-run " +
                        ServerMove::kFrequent + " frequent true; redlock-run --pause inf unused");
   move.follow("web1", "--config", "Move without REPLICAOF");
