@@ -99,6 +99,7 @@ void Enforcer::forward(TimePoint now, const core::Forward& request) {
     stop(now, request.signal, request.to == core::Recipient::main ? os::Scope::session : scope);
     stop_daemons_for_outer_run();
   } else if (is_stop_signal) {
+    if (cleanup_until_ <= now) tree_.forget_stop_signals();
     tree_.forward_stop_signal(request.signal, scope);
     cleanup_until_ = std::max(cleanup_until_, now + sequence_.grace());
   } else {
@@ -120,6 +121,17 @@ void Enforcer::stop(TimePoint now, int signal, os::Scope scope) {
 void Enforcer::stop_daemons_for_outer_run() {
   const bool has_own_stop = sequence_.state() != core::StopSequence::State::guarding;
   if (outer_stop_signal_ != 0 && !has_own_stop) tree_.stop(outer_stop_signal_, os::Scope::daemons);
+}
+
+/// An outer run that stops the job does not repeat the signal that it has forwarded shortly before.
+/// This guard may have passed that on to only some processes, so the rest of the session gets it
+/// now, or once COMMAND has exited. Until then, stopping COMMAND only notifies further nested runs.
+void Enforcer::complete_forwarded_stop(const core::TreeStatus& status) {
+  const bool has_only_forwarded = cleanup_until_ > TimePoint::past() && !cleanup_until_.is_never();
+  const bool is_killing = sequence_.state() == core::StopSequence::State::killing;
+  if (!has_only_forwarded || is_killing || !is_outer_run_stopping()) return;
+
+  tree_.stop(stop_signal_, status.main_ended ? os::Scope::session : os::Scope::main);
 }
 
 void Enforcer::feed(TimePoint now, const core::StopInput& input) {
@@ -212,6 +224,7 @@ void Enforcer::schedule_poll(TimePoint now, const core::TreeStatus& status) {
 void Enforcer::update_status(TimePoint now) {
   const core::TreeStatus status = reap();
   schedule_poll(now, status);
+  if (!status.session_empty) complete_forwarded_stop(status);
   if (!status.tree_empty) stop_daemons_for_outer_run();
 
   if (only_daemons_left_ && waits_for_daemons_) return;

@@ -47,6 +47,7 @@ class Enforcer {
  private:
   void stop(TimePoint now, int signal, os::Scope scope);
   void stop_daemons_for_outer_run();
+  void complete_forwarded_stop(const core::TreeStatus& status);
   void report_exit();
   void report_daemons();
   core::TreeStatus reap();

@@ -367,11 +367,32 @@ void ProcessTree::record_stop_signals() {
   std::ranges::sort(std::span(stop_records_).first(stop_record_count_), {}, &StopRecord::pid);
 }
 
-/// Notifies only the outermost guards. Each notifies those in its own tree when it stops that.
-void ProcessTree::notify_nested_guards() {
-  for (Member& member : members()) {
-    const bool is_in_nested_run = member.parent != nullptr && member.parent->nested;
-    if (member.nested && !is_in_nested_run) deliver(member, kOuterStopSignal);
+/// Whether a stop of `scope` concerns the nested run of `runner`, even if it gets no signal now.
+bool ProcessTree::is_being_stopped(const Member& runner, Scope scope) const {
+  switch (scope) {
+    case Scope::main:
+    case Scope::session:
+      return in_session(runner.pid);
+    case Scope::daemons:
+      // It gets the signal from its parent, or once it is an orphan, unless it counts as a cleanup.
+      return !runner.has_stop_signal;
+    case Scope::tree:
+      return true;
+  }
+  RR_UNREACHABLE();
+}
+
+/// Notifies only the outermost guards. Each notifies those in its own tree when it stops that. A
+/// notification is permanent, so a run that outlives this stop must not get one.
+void ProcessTree::notify_nested_guards(Scope scope) {
+  for (Member& guard : members()) {
+    const Member* const runner = guard.parent;
+    if (!guard.nested || runner == nullptr || runner->nested) continue;
+    if (!is_being_stopped(*runner, scope)) continue;
+
+    deliver(guard, kOuterStopSignal);
+    // Wake the guard if its runner gets no signal, which would do so.
+    if (runner->has_stop_signal) deliver(guard, SIGCHLD);
   }
 }
 
@@ -455,7 +476,7 @@ void ProcessTree::stop(int signal, Scope scope) {
   }
 
   // This must precede the signal to their runners, which those pass on to the guards.
-  notify_nested_guards();
+  notify_nested_guards(scope);
   send_stop_signal(signal, scope);
 }
 

@@ -180,7 +180,8 @@ class ProcessTree {
   void deselect_nested_runs();
   void recall_stop_signals();
   void record_stop_signals();
-  void notify_nested_guards();
+  bool is_being_stopped(const Member& runner, Scope scope) const;
+  void notify_nested_guards(Scope scope);
   void signal_parents_first(int signal);
   void continue_children_first(int deferred_signal);
   void deliver_in_order(int signal);

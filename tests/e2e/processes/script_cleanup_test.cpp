@@ -36,8 +36,12 @@ class Job {
   /// `arguments` follow the options of the outer run, and begin with its name, which is "job".
   Job(Stop stop, const Args& arguments) : stop_(stop), run_(launch(arguments).start()) {}
 
+  void wait_for(const std::string& file) {
+    run_.run_until([&] { return has(file); });
+  }
+
   void stop() {
-    run_.run_until([this] { return has("ready"); });
+    wait_for("ready");
     if (stop_ == Stop::term) run_.signal(SIGTERM);
     if (stop_ == Stop::outage) server_.kill9();
     if (stop_ == Stop::break_lock)
@@ -67,6 +71,7 @@ class Job {
   bool has(const std::string& file) const { return exists(dir_.file(file)); }
   std::string read(const std::string& file) const { return read_file(dir_.file(file)); }
   Run& run() { return run_; }
+  bool is_locked(const std::string& name) { return server_.exists("lock:" + name); }
 
  private:
   Launch launch(const Args& arguments) {
@@ -86,14 +91,17 @@ class Job {
   bool released_before_cleanup_ = false;
 };
 
-/// Stops all `jobs`, and waits for their end.
-void stop_all(std::list<Job>& jobs) {
-  for (Job& job : jobs) job.stop();
+void wait_for_all(std::list<Job>& jobs) {
   REQUIRE(wait_until([&jobs] {
     bool have_ended = true;
     for (Job& job : jobs) have_ended = job.poll() && have_ended;
     return have_ended;
   }));
+}
+
+void stop_all(std::list<Job>& jobs) {
+  for (Job& job : jobs) job.stop();
+  wait_for_all(jobs);
 }
 
 /// The arguments for runs that are nested in each other, which end with the command.
@@ -191,6 +199,129 @@ TEST_CASE("a nested run sends no stop signal to a process whose parent passes it
   stop_all(jobs);
   job.check("");
   CHECK(job.read("signals") == "TERM\n");
+}
+
+/// Records each TERM, and cleans up after the first.
+const std::string kWorker =
+    "trap 'echo TERM >> signals' TERM; sleep 100 & : > ready; wait; sleep 0.3; kill $!; : > clean";
+
+/// Sends TERM to a job whose script runs `command`, which then has to create the file `signals` or
+/// `forwarded`. --max-run or, for Stop::term, --leftover kill follows within the grace period.
+void start_and_terminate(std::list<Job>& jobs, Stop stop, const Args& command) {
+  const std::string script =
+      "trap 'until [ -e signals ] || [ -e forwarded ]; do sleep 0.02; done; exit 143' TERM; "
+      "\"$@\" & wait";
+  const std::string leftover = stop == Stop::term ? "--leftover=kill" : "--leftover=wait";
+  Args arguments = {"--ttl=30s", leftover, "job", "sh", "-c", script, "sh"};
+  arguments.insert(arguments.end(), command.begin(), command.end());
+
+  Job& job = jobs.emplace_back(stop, arguments);
+  job.wait_for("ready");
+  job.run().signal(SIGTERM);
+}
+
+/// The command line of nested `runs`, whose script gets `argument` as $0.
+Args nested_command(const std::vector<Args>& runs, const std::string& script,
+                    const std::string& argument) {
+  Args command = nested(runs, "sh", script);
+  command.insert(command.begin(), {binary(), "-q"});
+  command.push_back(argument);
+  return command;
+}
+
+TEST_CASE("a stop reaches the worker of a nested run that a forwarded TERM has missed") {
+  const std::string attached = "trap ': > forwarded; exit' TERM; sh -c \"$0\" & wait";
+  const std::string detached = replace_all(attached, "sh -c", "setsid sh -c");
+  const std::string exits_later = replace_all(attached, "exit", "sleep 0.3; exit");
+  const std::vector<Args> commands = {
+      nested_command({{"db"}}, detached, kWorker),
+      nested_command({{"middle"}, {"db"}}, detached, kWorker),
+      nested_command({{"--forward=main", "db"}}, attached, kWorker),
+      nested_command({{"--forward=main", "db"}}, exits_later, kWorker),
+      nested_command({{"--forward=main", "--ttl=30s", "-k", "5s", "db"}}, attached, kWorker)};
+
+  std::list<Job> jobs;
+  for (const Stop stop : {Stop::term, Stop::max_run}) {
+    for (const Args& command : commands) start_and_terminate(jobs, stop, command);
+  }
+
+  wait_for_all(jobs);
+  for (Job& job : jobs) {
+    job.check(exit_with(143));
+    CHECK(job.read("signals") == "TERM\n");
+    CHECK(!job.is_locked("db"));
+  }
+}
+
+TEST_CASE("a stop after a forwarded TERM interrupts no cleanup, whatever the nested options are") {
+  // These cleanups outlast --max-run.
+  const std::string worker = replace_all(kWorker, "sleep 0.3", "sleep 2.5");
+  const std::string takes_lock =
+      "trap '\"$0\" -q db -c \"echo TERM >> signals; sleep 2.5 && : > clean\"; exit' TERM; " +
+      kStep;
+  const std::vector<Args> commands = {
+      nested_command({{"--signal=INT", "db"}}, "exec sh -c \"$0\"", worker),
+      // Its grace period, 1.5 s, is shorter than that of the outer run.
+      nested_command({{"db"}}, "exec sh -c \"$0\"", worker),
+      {"sh", "-c", takes_lock, binary()}};
+
+  std::list<Job> jobs;
+  for (const Stop stop : {Stop::term, Stop::max_run}) {
+    for (const Args& command : commands) start_and_terminate(jobs, stop, command);
+  }
+
+  wait_for_all(jobs);
+  for (Job& job : jobs) {
+    job.check(exit_with(143));
+    CHECK(job.read("signals") == "TERM\n");
+  }
+}
+
+TEST_CASE("a worker that starts between two forwarded TERMs gets the stop signal") {
+  // The script starts the worker after the grace period of the first TERM, which is 1.5 s.
+  const std::string script =
+      "trap 'trap \"exit 143\" TERM; sleep 1.7; sh -c \"$0\" &' TERM; : > started; "
+      "while :; do sleep 0.02; done";
+  std::list<Job> jobs;
+  Job& job = jobs.emplace_back(
+      Stop::term, Args{"--forward=main", "--leftover=kill", "job", "sh", "-c", script, kWorker});
+  job.wait_for("started");
+  job.run().signal(SIGTERM);
+
+  stop_all(jobs);
+  job.check(exit_with(143));
+  CHECK(job.read("signals") == "TERM\n");
+}
+
+TEST_CASE("a stop of the session does not affect a run that the job has detached") {
+  const std::string service =
+      "trap ': > reloaded' QUIT; trap 'exit 143' TERM; echo $PPID > guard; : > started; "
+      "while :; do sleep 0.02; done";
+  // A shell ignores QUIT for its background processes and their descendants.
+  const std::string detach =
+      "setsid -f env --default-signal=QUIT \"$0\" -q --forward=main service sh -c \"$1\"; ";
+  const std::string await = "until [ -e started ]; do sleep 0.02; done; ";
+  const std::vector<Args> deployments = {
+      {"sh", "-c", detach + await + "sleep 100 &"},
+      // A nested run is the leftover process, and its cleanup starts the service.
+      {"sh", "-c",
+       "\"$0\" -q db sh -c \"$2\" \"$0\" \"$1\" & until [ -e ready ]; do sleep 0.02; done"}};
+  const std::string cleanup = "trap '" + detach + await + "exit' TERM; " + kStep;
+
+  for (const Args& deployment : deployments) {
+    Args arguments = {"--ttl=30s", "--leftover=kill", "job"};
+    arguments.insert(arguments.end(), deployment.begin(), deployment.end());
+    arguments.insert(arguments.end(), {binary(), service, cleanup});
+    Job job(Stop::term, arguments);
+    CHECK_EXIT(job.run().wait(), exit_with(0));
+    const auto guard = process_stat(std::stoi(job.read("guard")));
+    REQUIRE(guard);
+
+    ::kill(guard->parent, SIGQUIT);
+    REQUIRE(wait_until([&job] { return job.has("reloaded"); }));
+    ::kill(guard->parent, SIGTERM);
+    CHECK(wait_until([&job] { return !job.is_locked("service"); }));
+  }
 }
 
 TEST_CASE("the manual's handler completes its cleanup despite a second TERM") {
