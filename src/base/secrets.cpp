@@ -9,51 +9,107 @@
 namespace redlock {
 namespace {
 
-/// Each function of this type returns a secret if `text`, which is not empty, starts with the
-/// characters that introduce one.
-using Matcher = std::optional<std::string_view>(std::string_view text);
+// Each match_ function returns a secret if `text`, which is not empty, starts with the characters
+// that introduce one. They are called at every position, so that the total time is linear only if
+// none of them reads far ahead without returning what it has read.
 
+constexpr std::size_t kNone = std::string_view::npos;
+constexpr std::string_view kSchemeEnd = "://";
 constexpr std::string_view kPasswordKey = "password=";
 
 bool has_any_of(std::string_view text, std::string_view characters) {
-  return text.find_first_of(characters) != std::string_view::npos;
+  return text.find_first_of(characters) != kNone;
 }
 
 bool starts_with_password_key(std::string_view text) {
-  return ascii_lower(text.substr(0, kPasswordKey.size())) == kPasswordKey;
+  const auto is_same = [](char key, char c) { return ascii_lower(c) == key; };
+  return std::ranges::equal(kPasswordKey, text.substr(0, kPasswordKey.size()), is_same);
 }
 
 /// Whether `authority` is a valid HOST[:PORT], or a list that ends with one.
 bool is_host_and_port(std::string_view authority) {
   const std::size_t colon = authority.rfind(':');
-  if (colon == std::string_view::npos || authority.ends_with(']')) return true;
+  if (colon == kNone || authority.ends_with(']')) return true;
   return colon > 0 && parse_integer<unsigned short>(authority.substr(colon + 1));
 }
 
+/// Finds the last '@' of a word. It reads each word only once, however many URLs that contains.
+class LastAtSign {
+ public:
+  /// The position in `text` of the last '@' before any white space, or kNone. Each `text` must be
+  /// a suffix of the previous one.
+  std::size_t find(std::string_view text) {
+    if (word_end_ == nullptr || word_end_ <= text.data()) {
+      const std::string_view word = text.substr(0, text.find_first_of(" \t\n"));
+      word_end_ = word.data() + word.size();
+      through_at_ = word.substr(0, word.rfind('@') + 1);  // kNone + 1 is 0
+    }
+
+    const std::ptrdiff_t size = through_at_.data() + through_at_.size() - text.data();
+    return size > 0 ? static_cast<std::size_t>(size) - 1 : kNone;
+  }
+
+ private:
+  const char* word_end_ = nullptr;
+  std::string_view through_at_;
+};
+
 /// Matches "://USER:PASSWORD@".
-std::optional<std::string_view> match_user_info(std::string_view text) {
-  if (!text.starts_with("://")) return std::nullopt;
-  text.remove_prefix(3);
-  std::string_view authority = text.substr(0, text.find_first_of("/ "));
+std::optional<std::string_view> match_user_info(std::string_view text, LastAtSign& last_at) {
+  if (!text.starts_with(kSchemeEnd)) return std::nullopt;
+  text.remove_prefix(kSchemeEnd.size());
 
-  // A '/' in a password makes the URL invalid, but it is common in base64.
-  const std::string_view url = text.substr(0, text.find_first_of(" \t\n"));
-  if (authority.find('@') == std::string_view::npos &&
-      !is_host_and_port(url.substr(0, url.find('/'))))
-    authority = url;
+  std::string_view authority = text.substr(0, text.find('/'));
+  authority = authority.substr(0, authority.find(' '));
+  std::size_t at = authority.rfind('@');
+  if (at == kNone) {
+    // A '/' in a password makes the URL invalid, but it is common in base64.
+    at = last_at.find(text);
+    if (at == kNone || is_host_and_port(take_field(authority, "\t\n"))) return std::nullopt;
+  }
 
-  const std::size_t colon = authority.find(':');
-  const std::size_t at = authority.rfind('@');
-  if (at == std::string_view::npos || colon > at) return std::nullopt;
+  const std::size_t colon = text.substr(0, at).find(':');
   // In docker://IMAGE:TAG@sha256:DIGEST, the tag is not a password.
-  if (authority.substr(at).starts_with("@sha256:")) return std::nullopt;
-  return authority.substr(colon + 1, at - colon - 1);
+  if (colon == kNone || text.substr(at).starts_with("@sha256:")) return std::nullopt;
+  return text.substr(colon + 1, at - colon - 1);
 }
 
-/// Matches "://USER:PASSWORD@" and "[?&,]password=".
-std::optional<std::string_view> match_url_password(std::string_view text) {
+/// Whether `text` ends a string in compact JSON, and starts the next value.
+bool starts_next_json_value(std::string_view text) {
+  if (!has_any_of(text.substr(0, 1), "\"'")) return false;
+  text.remove_prefix(std::min(text.find_first_not_of("]}", 1), text.size()));
+  return text.starts_with(',') && has_any_of(text.substr(1, 1), "\"'[{");
+}
+
+/// Whether `text` starts with a separator, and then "KEY=" or another URL.
+bool starts_next_field(std::string_view text) {
+  if (!has_any_of(text.substr(0, 1), ",;&?|")) return false;
+  text.remove_prefix(1);
+
+  const auto is_in_key = [](char c) { return is_letter(c) || c == '_' || c == '-' || c == '.'; };
+  const std::string_view rest(std::ranges::find_if_not(text, is_in_key), text.end());
+  return rest.size() < text.size() && (rest.starts_with('=') || rest.starts_with(kSchemeEnd));
+}
+
+/// Whether `text`, which starts with "://", is a URL in a list that evidently ends after its host
+/// and port. A later '@' then belongs to another element. The rule is narrow, because a password
+/// can contain any of these characters.
+bool ends_after_host(std::string_view text) {
+  text.remove_prefix(kSchemeEnd.size());
+  const std::string_view host = text.substr(0, text.find_first_of(",;&?|\"'/@"));
+  const std::string_view rest = text.substr(host.size());
+
+  const std::size_t colon = host.find(':', host.starts_with('[') ? host.find(']') : 0);
+  if (colon == kNone) return starts_next_json_value(rest);
+
+  const bool has_port = colon > 0 && parse_integer<unsigned short>(host.substr(colon + 1)) >= 10;
+  return has_port && (starts_next_json_value(rest) || starts_next_field(rest));
+}
+
+/// Matches "[?&,]password=".
+std::optional<std::string_view> match_password_parameter(std::string_view text) {
   const char delimiter = text.front();
-  if (delimiter != '?' && delimiter != '&' && delimiter != ',') return match_user_info(text);
+  if (delimiter != '?' && delimiter != '&' && delimiter != ',') return std::nullopt;
 
   if (!starts_with_password_key(text.substr(1))) return std::nullopt;
   text.remove_prefix(1 + kPasswordKey.size());
@@ -68,7 +124,7 @@ std::optional<std::string_view> match_password_value(std::string_view text) {
   text.remove_prefix(kPasswordKey.size());
 
   const bool is_quoted = text.starts_with('\'') || text.starts_with('"');
-  const std::size_t quoted_size = is_quoted ? text.find(text.front(), 1) + 1 : 0;  // npos + 1 is 0
+  const std::size_t quoted_size = is_quoted ? text.find(text.front(), 1) + 1 : 0;  // kNone + 1 is 0
   const std::string_view word =
       text.substr(0, text.find_first_of(is_in_query ? "& \t\n" : " \t\n", quoted_size));
 
@@ -82,20 +138,13 @@ std::optional<std::string_view> match_pem_block(std::string_view text) {
   if (!text.starts_with("-----BEGIN")) return std::nullopt;
 
   const std::size_t footer = text.find("-----END");
-  if (footer == std::string_view::npos) return text;
+  if (footer == kNone) return text;
   const std::size_t end = text.find(kDashes, footer + kDashes.size());
-  return end == std::string_view::npos ? text : text.substr(0, end + kDashes.size());
+  return end == kNone ? text : text.substr(0, end + kDashes.size());
 }
 
-std::optional<std::string_view> match_secret(std::string_view text) {
-  for (Matcher* const match : {match_user_info, match_password_value, match_pem_block}) {
-    const std::optional<std::string_view> secret = match(text);
-    if (secret && !secret->empty() && secret != "PASSWORD") return secret;
-  }
-  return std::nullopt;
-}
-
-std::vector<std::string_view> find_all(std::string_view text, Matcher* match) {
+template <class Match>
+std::vector<std::string_view> find_all(std::string_view text, const Match& match) {
   std::vector<std::string_view> secrets;
   while (!text.empty()) {
     const std::optional<std::string_view> secret = match(text);
@@ -109,26 +158,57 @@ std::vector<std::string_view> find_all(std::string_view text, Matcher* match) {
   return secrets;
 }
 
+std::vector<std::string_view> find_secrets(std::string_view text) {
+  LastAtSign last_at;
+  return find_all(text, [&last_at](std::string_view rest) -> std::optional<std::string_view> {
+    std::optional<std::string_view> secret = match_user_info(rest, last_at);
+    if (secret && ends_after_host(rest)) return std::nullopt;
+    if (!secret) secret = match_password_value(rest);
+    if (!secret) secret = match_pem_block(rest);
+
+    if (secret == "" || secret == "PASSWORD") return std::nullopt;
+    return secret;
+  });
+}
+
 /// Whether `text` seems to be base64 or hexadecimal: it has a long word with a digit, and is
 /// neither an absolute path nor a name with an extension.
 bool resembles_encoded_key(std::string_view text) {
   if (text.starts_with('/') || has_any_of(text, ".")) return false;
 
   constexpr std::size_t kMinWordSize = 20;
-  return std::ranges::any_of(split_words(text, "/-_ "), [](std::string_view word) {
-    return word.size() >= kMinWordSize && std::ranges::any_of(word, is_digit);
+  const std::string_view directory = text.substr(0, text.rfind('/') + 1);  // kNone + 1 is 0
+  return std::ranges::any_of(split_words(text, "/-_ "), [directory](std::string_view word) {
+    if (word.size() < kMinWordSize || std::ranges::none_of(word, is_digit)) return false;
+
+    // A hash can name a directory. Only base64 also has a '/', but that mixes upper and lower case.
+    const bool is_in_directory = word.data() < directory.data() + directory.size();
+    return !is_in_directory || (word != ascii_lower(word) && word != ascii_upper(word));
   });
+}
+
+/// Whether `text` starts like a JSON object, and not with a placeholder as in `{{workdir}}/file`.
+bool resembles_json(std::string_view text) {
+  if (!text.starts_with('{')) return false;
+
+  const std::string_view name = text.substr(0, text.find('}'));
+  const std::string_view rest = text.substr(name.size());
+  const bool is_placeholder = rest.starts_with(name.starts_with("{{") ? "}}" : "}/");
+  return !is_placeholder || has_any_of(name, ":");
 }
 
 }  // namespace
 
 std::vector<std::string_view> find_url_passwords(std::string_view text) {
-  return find_all(text, match_url_password);
+  LastAtSign last_at;
+  return find_all(text, [&last_at](std::string_view rest) {
+    return rest.front() == ':' ? match_user_info(rest, last_at) : match_password_parameter(rest);
+  });
 }
 
 std::string mask_secrets(std::string_view text) {
   std::string masked;
-  for (const std::string_view secret : find_all(text, match_secret)) {
+  for (const std::string_view secret : find_secrets(text)) {
     masked.append(text.begin(), secret.begin()).append("***");
     text = {secret.end(), text.end()};
   }
@@ -136,14 +216,13 @@ std::string mask_secrets(std::string_view text) {
 }
 
 bool has_secret(std::string_view text) {
-  return !find_all(text, match_secret).empty();
+  return !find_secrets(text).empty();
 }
 
 bool resembles_file_content(std::string_view value) {
   const bool has_several_lines = split_words(value, "\r\n").size() > 1;
   const bool is_setting = has_any_of(value, "=") && has_any_of(value, " ");
-  const bool is_json = value.starts_with('{');
-  return has_several_lines || is_setting || is_json || has_secret(value) ||
+  return has_several_lines || is_setting || resembles_json(value) || has_secret(value) ||
          resembles_encoded_key(value);
 }
 

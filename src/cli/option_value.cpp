@@ -4,6 +4,8 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
+#include <cstring>
 
 #include "base/duration.h"
 #include "base/secrets.h"
@@ -29,9 +31,12 @@ std::string OptionValue::invalid(std::string_view kind) const {
 
 void OptionValue::reject_file_content() const {
   if (!resembles_file_content(text) || ::access(text.c_str(), F_OK) == 0) return;
-  fail(source +
-           " must name a file, but seems to hold the content of one, which is not shown; write "
-           "it to a file, and specify the path",
+
+  // A name that is too long does not exist either.
+  const int error = errno == ENAMETOOLONG ? ENOENT : errno;
+  fail(fmt::format("{}: {}; the value is not shown, because it may be the content of a file; it "
+                   "must name a file, so correct the path, or write the content to one",
+                   source, std::strerror(error)),
        config::kExitConfig);
 }
 

@@ -32,8 +32,8 @@ struct OptionValue {
   /// The start of a reason: "invalid KIND 'TEXT'". Text from the file is omitted, because
   /// a mistyped line can have a password anywhere; `source` locates it.
   std::string invalid(std::string_view kind) const;
-  /// For an option that names a file: fails with status 78 if the text seems to be the content
-  /// instead, which an error about the missing file would show.
+  /// For an option that names a file: fails with status 78 if it is missing and the text seems to
+  /// be its content instead, which the usual error would show.
   void reject_file_content() const;
 
   bool boolean() const;

@@ -20,7 +20,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
       {'J', fuzz_merge},       {'K', fuzz_keys},     {'M', fuzz_marks},
       {'N', fuzz_notices},     {'O', fuzz_record},   {'P', fuzz_password_redaction},
       {'R', fuzz_reply},       {'S', fuzz_schedule}, {'T', fuzz_token},
-      {'U', fuzz_url},         {'X', fuzz_start},    {'Z', fuzz_posix_tz}};
+      {'U', fuzz_url},         {'W', fuzz_secrets},  {'X', fuzz_start},
+      {'Z', fuzz_posix_tz}};
   const std::string_view input(reinterpret_cast<const char*>(data), size);
   for (const auto& [letter, target] : kTargets) {
     if (input.starts_with(letter)) target(input.substr(1));

@@ -14,6 +14,7 @@ namespace redlock::fuzz {
 void fuzz_config_file(std::string_view text);
 void fuzz_keys(std::string_view text);
 void fuzz_merge(std::string_view text);
+void fuzz_secrets(std::string_view text);
 
 // parsers.cpp
 void fuzz_duration(std::string_view text);

@@ -95,14 +95,15 @@ TEST_CASE("the content of a file in place of its path is reported, and not shown
       const ProcessResult result =
           run_without_leak(site.launch({"job", "true"}).env(variable, content));
       CHECK_EXIT(result, exit_with(78));
-      CHECK_MESSAGE(contains(result.err, variable + " must name a file"), result.err);
+      CHECK_MESSAGE(contains(result.err, variable + ": No such file or directory; "), result.err);
+      CHECK_MESSAGE(contains(result.err, "must name a file"), result.err);
     }
   }
 
   const std::string file = site.dir.write("conf", "key = " + kBase64 + "\n");
   const Launch from_file =
       site.launch({"--config", file, "job", "true"}).without_env("REDLOCK_RUN_KEY");
-  CHECK(contains(run_without_leak(from_file).err, file + ":1: key must name a file"));
+  CHECK(contains(run_without_leak(from_file).err, file + ":1: key: No such file"));
   for (const char* option : {"--password-file", "--sentinel-password-file"})
     CHECK_EXIT(run_without_leak(site.launch({option, kSecret, "job", "true"})), exit_with(78));
 }
@@ -111,7 +112,8 @@ TEST_CASE("an ordinary wrong path is shown, and an unusual name of an existing f
   const Site site;
   for (const char* option : {"--key", "--cert", "--cacert", "--config", "--password-file"}) {
     for (const std::string path :
-         {"/etc/Redis7/no-such-file", "Secrets/redis.txt", "secrets/redis7", "no_such_file"})
+         {"/etc/Redis7/no-such-file", "Secrets/redis.txt", "secrets/redis7", "no_such_file",
+          "build/3f786850e387550fdab836ed7e6dc881de23001b/config", "{{workdir}}/x.conf"})
       CHECK_MESSAGE(contains(site.launch({option, path, "job", "true"}).run().err, path), option);
   }
 
@@ -123,6 +125,14 @@ TEST_CASE("a TLS variable that no server needs is ignored, whatever its value") 
   RedisServer server;
   const Launch job = redlock(server, {"job", "true"}).env("REDLOCK_RUN_CACERT", kKey);
   CHECK_EXIT(job.run(), exit_with(0));
+}
+
+TEST_CASE("a note with a URL and a mail address is stored unchanged") {
+  RedisServer server;
+  const std::string note = "url=http://ci.example:8080,ref=heads/main,by=ann@example.com";
+  const ProcessResult result =
+      redlock(server, {"--note", note, "job", binary(), "-r", server.url(), "--list"}).run();
+  CHECK_MESSAGE(contains(result.out, note), result.out);
 }
 
 TEST_CASE("a password in NAME or in the ID causes a warning, and is stored unchanged") {
