@@ -44,12 +44,24 @@ void warn_about_posix_zone(Settings& settings, const std::string& zone) {
                    zone)});
 }
 
-/// Reports an ID that would be a valid value of --once-per, with which the job would run only once.
-/// A short hash such as `1234567d` exceeds the longest period, or has leading zeros.
+/// Whether each unit in the valid `duration` is shorter than the one before, as in `1h30m`.
+bool has_descending_units(const std::string& duration) {
+  Duration previous = Duration::infinite();
+  for (const std::string_view name : split_words(duration, "0123456789. \t")) {
+    const Duration unit = parse_duration(fmt::format("1{}", name)).value_or(previous);
+    if (unit >= std::exchange(previous, unit)) return false;
+  }
+  return true;
+}
+
+/// Reports an ID that a person would type as the value of --once-per, with which the job would run
+/// only once. A short hash exceeds the longest period (`1234567d`), has leading zeros (`000012d`),
+/// or repeats its unit (`7d04d9d`).
 void report_period_as_id(Settings& settings, const std::string& id) {
   const Duration period = parse_duration(id).value_or(Duration::infinite());
   const bool has_unit = is_letter(id.back());
-  if (period > core::kMaxTtl || !has_unit || id.starts_with("00")) return;
+  if (period > core::kMaxTtl || !has_unit || id.starts_with("00") || !has_descending_units(id))
+    return;
 
   settings.warnings.push_back(
       {LogLevel::error,

@@ -33,12 +33,13 @@ TEST_CASE("a period as the ID of --once-for is reported, and the run proceeds") 
     return result.err;
   };
 
-  for (const std::string id : {"1h", "30m", "0.5h", "1h30m", "7d", "1week"}) {
+  for (const std::string id : {"1h", "30m", "0.5h", "1h30m", "7d", "1week", "1d12h30m"}) {
     const std::string errors = errors_of(id);
     CHECK(contains(errors, "is an ID and not a period"));
     CHECK(errors.ends_with("--once-per " + id + "\n"));
   }
-  for (const char* id : {"1234567d", "000012d", "42", "1.1.1d", "2026w07", "v1h", "d"})
+  for (const char* id :
+       {"1234567d", "000012d", "7d04d9d", "1d0002d", "5s3h", "42", "1.1.1d", "2026w07", "v1h", "d"})
     CHECK_MESSAGE(errors_of(id) == "", id);
   CHECK(redlock(server, {"--forget", "job", "--once-for", "1h", "--yes"}).run().err == "");
 }
