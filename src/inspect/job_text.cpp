@@ -36,13 +36,23 @@ std::string state_text(const job::Job& job, const job::Lock& lock) {
   RR_UNREACHABLE();
 }
 
+/// Empty if no run is waiting.
+std::string waiters_text(std::optional<std::int64_t> count) {
+  if (!count) return "waiters unknown";
+  return *count > 0 ? fmt::format("{} waiting", *count) : "";
+}
+
+/// An indented line, or nothing if `text` is empty.
+std::string detail_line(const std::string& text) {
+  return text.empty() ? "" : "  " + text + '\n';
+}
+
 std::string details_text(const job::Job& job, const store::LockStatus& status) {
   std::vector<std::string> facts;
   if (const auto holder = holder_of(job, status); holder && !holder->finished)
     facts.push_back("since " + report::local_time(holder->since));
   if (status.fence > 0) facts.push_back(fmt::format("fencing token {}", status.fence));
-  if (status.waiting > 0) facts.push_back(fmt::format("{} waiting", *status.waiting));
-  if (!status.waiting) facts.emplace_back("waiters unknown");
+  if (status.waiting != 0) facts.push_back(waiters_text(status.waiting));
   return report::comma_separated(facts);
 }
 
@@ -98,19 +108,19 @@ std::string status_text(const job::Job& job) {
 
   std::string text = job.pause ? label + report::pause_text(*job.pause) + '\n' : "";
   if (job.is_only_paused(lock) && lock.waiting() > 0)
-    text += fmt::format("  {} waiting\n", *lock.waiting());
+    text += detail_line(waiters_text(lock.waiting()));
 
   const std::vector<const job::Lock*> slots = shown_slots(job);
   if (!slots.empty() && !is_unknown) {
     text += label + slots_text(job, slots);
-    if (job.has_slots_option() || !lock.is_taken()) return text;
+    if (job.has_slots_option() || !lock.is_taken()) {
+      // All slots share one wait queue.
+      return job.is_only_paused(lock) ? text : text + detail_line(waiters_text(lock.waiting()));
+    }
   }
 
   if (!job.is_only_paused(lock)) text += label + state_text(job, lock) + '\n';
-  if (lock.state == job::Lock::State::held) {
-    if (const std::string details = details_text(job, *lock.holder); !details.empty())
-      text += "  " + details + '\n';
-  }
+  if (lock.state == job::Lock::State::held) text += detail_line(details_text(job, *lock.holder));
   if (job.server_count() > 1 || is_unknown) text += servers_text(job, lock);
   return text;
 }

@@ -103,6 +103,19 @@ TEST_CASE("--status with --slots counts the held slots and exits 0 while one is 
   CHECK(down.out.starts_with("job: unknown"));
 }
 
+TEST_CASE("--status shows the runs that wait for a slot") {
+  RedisServer server;
+  const HeldLock one(server, "job", {"--slots", "2"});
+  const HeldLock two(server, "job", {"--slots", "2"});
+  CHECK(!contains(redlock(server, {"--slots", "2", "--status", "job"}).run().out, "wait"));
+
+  const Run waiter = redlock(server, {"--slots", "2", "-w", "1m", "job", "true"}).start();
+  REQUIRE(wait_until([&] { return server.exists("{lock:job}:waiters"); }));
+  CHECK(
+      contains(redlock(server, {"--slots", "2", "--status", "job"}).run().out, "\n  1 waiting\n"));
+  CHECK(contains(redlock(server, {"--status", "job"}).run().out, "\n  1 waiting\n"));
+}
+
 TEST_CASE("inspection exits 69 on a temporary server error and shows the error text") {
   RedisServer server(
       {.arguments = {"--replicaof", "127.0.0.1", "1", "--replica-serve-stale-data", "no"}});
