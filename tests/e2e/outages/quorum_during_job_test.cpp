@@ -56,7 +56,10 @@ TEST_CASE("a crash of one of 3 servers causes one warning") {
 TEST_CASE("CLIENT PAUSE on a minority for longer than the TTL does not affect the job") {
   QuorumJob job(5);
   Run run = job.start({"--ttl", "2s"});
+  const std::string token = job.token();
   job.quorum.each(3, 5, [](RedisServer& server) { server.pause_clients(milliseconds(3'000)); });
+  // The keys expire during the pause. A release before they are restored would rightly warn of it.
+  CHECK(job.wait_for_token_on_all(token));
   check_one_warning(job, run, 3);
   CHECK(wait_until([&job] { return job.quorum.only_records_left(); }));
 }
