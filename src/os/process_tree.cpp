@@ -16,63 +16,17 @@
 #include "base/assert.h"
 #include "base/unique_fd.h"
 #include "os/procfs.h"
+#include "os/reaping.h"
 
 namespace redlock::os {
 namespace {
-
-/// Whether this process has a child, even a zombie. If not, sets errno, normally to ECHILD.
-bool has_children() {
-  siginfo_t info{};
-  return ::waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) == 0;
-}
 
 /// Also finds the processes that /proc omits with hidepid: those that this user may not inspect.
 bool exists(pid_t pid) {
   return ::kill(pid, 0) == 0 || errno == EPERM;
 }
 
-/// Reaps `child` if it is a zombie, and returns whether it was.
-bool reap_if_exited(pid_t child) {
-  return ::waitpid(child, nullptr, WNOHANG) == child;
-}
-
-/// The children of this process except `ours`. The list is bounded; later calls find the rest.
-std::vector<pid_t> children_except(std::span<const pid_t> ours) {
-  std::vector<pid_t> children(1024);
-  children.resize(children_of(::getpid(), children.data(), children.size()));
-  for (const pid_t pid : ours) std::erase(children, pid);
-  return children;
-}
-
 }  // namespace
-
-// Foreign children can exist only if one was inherited, or if we are init and adopt all orphans.
-ForeignChildren::ForeignChildren() : possible_(::getpid() == 1 || has_children()) {}
-
-void ForeignChildren::refresh(std::span<const pid_t> ours,
-                              const std::function<bool()>& still_valid) {
-  if (!possible_) return;
-  std::vector<pid_t> found = children_except(ours);
-  if (still_valid()) pids_ = std::move(found);
-}
-
-void ForeignChildren::add(std::span<const pid_t> pids) {
-  for (const pid_t pid : pids) {
-    if (!contains(pid)) pids_.push_back(pid);
-  }
-}
-
-void ForeignChildren::reap(std::span<const pid_t> ours) {
-  if (!possible_) return;
-  for (const pid_t pid : children_except(ours)) {
-    // Forget a reaped child, because its PID may be reused.
-    if (reap_if_exited(pid)) std::erase(pids_, pid);
-  }
-}
-
-bool ForeignChildren::contains(pid_t pid) const {
-  return std::find(pids_.begin(), pids_.end(), pid) != pids_.end();
-}
 
 ProcessTree::ProcessTree(const TreeSpec& spec)
     : main_(spec.main),
@@ -591,13 +545,6 @@ void ProcessTree::adopt_descendants() {
                        std::find(adopted_sessions_.begin(), next, session) != next;
     if (!known && descends_from(members_[i].pid, main_)) *next++ = session;
   }
-}
-
-/// Whether all children have exited, without reading /proc. May return a false negative.
-bool has_only_dead_children() {
-  siginfo_t info{};
-  // A zombie cannot stop, so WSTOPPED fails with ECHILD if only zombies remain.
-  return ::waitid(P_ALL, 0, &info, WSTOPPED | WNOHANG | WNOWAIT) != 0 && errno == ECHILD;
 }
 
 TreeStatus ProcessTree::tree_status() {

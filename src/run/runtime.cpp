@@ -18,7 +18,6 @@
 #include "os/entropy.h"
 #include "os/identity.h"
 #include "os/own_cgroup.h"
-#include "os/process_tree.h"
 #include "run/exec_prediction.h"
 
 namespace redlock::run {

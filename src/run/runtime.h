@@ -23,7 +23,7 @@
 #include "guard/environment.h"
 #include "os/cgroup.h"
 #include "os/event_loop.h"
-#include "os/process_tree.h"
+#include "os/foreign_children.h"
 #include "os/signals.h"
 #include "os/terminal.h"
 #include "redis/dns_and_password_lookups.h"
