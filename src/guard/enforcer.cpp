@@ -58,6 +58,7 @@ bool is_outer_run_stopping() {
 Enforcer::Enforcer(const os::TreeSpec& tree, int stop_signal, core::StopSequence sequence,
                    Listener listener, os::Cgroup* cgroup, Duration kill_margin)
     : tree_(tree),
+      signaler_(tree_, sequence.grace()),
       stop_signal_(stop_signal),
       sequence_(std::move(sequence)),
       listener_(std::move(listener)),
@@ -76,13 +77,13 @@ void Enforcer::tick(TimePoint now, const core::Deadlines& deadlines) {
 void Enforcer::finish_if_ended(TimePoint now) {
   waits_for_daemons_ = false;
   // A listing is slow in a fork storm, so skip it if COMMAND is alive or the stop has begun.
-  tree_.poll_main_exit();
-  if (tree_.main_exit() && sequence_.ends_session_only()) update_status(now);
+  tree_.command().poll_exit();
+  if (tree_.command().exit() && sequence_.ends_session_only()) update_status(now);
 }
 
 void Enforcer::on_children(TimePoint now) {
   // Only the latest state change is visible; a later one raises another SIGCHLD.
-  if (const std::optional<int> signal = tree_.main_stop_changed()) {
+  if (const std::optional<int> signal = tree_.command().poll_stop_change()) {
     listener_({.type = Event::Type::stop_changed, .number = *signal});
   }
   update_status(now);
@@ -96,42 +97,36 @@ void Enforcer::forward(TimePoint now, const core::Forward& request) {
   if (may_stop && is_outer_run_stopping()) {
     outer_stop_signal_ = request.signal;
     // A stop signal such as USR1 is otherwise forwarded only to COMMAND.
-    stop(now, request.signal, request.to == core::Recipient::main ? os::Scope::session : scope);
-    stop_daemons_for_outer_run();
+    signaler_.stop(now, request.signal,
+                   request.to == core::Recipient::main ? os::Scope::session : scope);
+    stop_daemons_for_outer_run(now);
   } else if (is_stop_signal) {
-    if (cleanup_until_ <= now) tree_.forget_stop_signals();
-    tree_.forward_stop_signal(request.signal, scope);
-    cleanup_until_ = std::max(cleanup_until_, now + sequence_.grace());
+    signaler_.forward_stop_signal(now, request.signal, scope);
   } else {
-    tree_.signal(request.signal, scope);
+    signaler_.signal(request.signal, scope);
   }
 
-  if (request.to == core::Recipient::main_then_continue) tree_.signal(SIGCONT, os::Scope::session);
-}
-
-/// Sends a stop signal that SIGKILL will follow.
-void Enforcer::stop(TimePoint now, int signal, os::Scope scope) {
-  if (cleanup_until_ <= now) tree_.forget_stop_signals();
-  cleanup_until_ = TimePoint::never();
-  tree_.stop(signal, scope);
+  if (request.to == core::Recipient::main_then_continue)
+    signaler_.signal(SIGCONT, os::Scope::session);
 }
 
 /// The outer run kills the daemons too, but leaves their stop signal to this guard. A process in
 /// another session gets it only once it is an orphan, because a parent such as su(1) passes it on.
-void Enforcer::stop_daemons_for_outer_run() {
+void Enforcer::stop_daemons_for_outer_run(TimePoint now) {
   const bool has_own_stop = sequence_.state() != core::StopSequence::State::guarding;
-  if (outer_stop_signal_ != 0 && !has_own_stop) tree_.stop(outer_stop_signal_, os::Scope::daemons);
+  if (outer_stop_signal_ != 0 && !has_own_stop)
+    signaler_.stop(now, outer_stop_signal_, os::Scope::daemons);
 }
 
 /// An outer run that stops the job does not repeat the signal that it has forwarded shortly before.
 /// This guard may have passed that on to only some processes, so the rest of the session gets it
 /// now, or once COMMAND has exited. Until then, stopping COMMAND only notifies further nested runs.
 void Enforcer::complete_forwarded_stop(const core::TreeStatus& status) {
-  const bool has_only_forwarded = cleanup_until_ > TimePoint::past() && !cleanup_until_.is_never();
+  const bool has_only_forwarded = signaler_.stop_records().has_only_forwarded();
   const bool is_killing = sequence_.state() == core::StopSequence::State::killing;
   if (!has_only_forwarded || is_killing || !is_outer_run_stopping()) return;
 
-  tree_.stop(stop_signal_, status.main_ended ? os::Scope::session : os::Scope::main);
+  signaler_.complete_stop(stop_signal_, status.main_ended ? os::Scope::session : os::Scope::main);
 }
 
 void Enforcer::feed(TimePoint now, const core::StopInput& input) {
@@ -141,22 +136,22 @@ void Enforcer::feed(TimePoint now, const core::StopInput& input) {
         listener_({.type = Event::Type::leftovers, .pids = list_alive(true)});
         break;
       case core::StopEffect::kill_session:
-        tree_.signal(SIGKILL, os::Scope::session);
+        signaler_.signal(SIGKILL, os::Scope::session);
         update_status(now);
         break;
       case core::StopEffect::signal_session:
-        stop(now, stop_signal_, os::Scope::session);
+        signaler_.stop(now, stop_signal_, os::Scope::session);
         break;
       case core::StopEffect::signal_tree: {
         try_raise_priority();
-        stop(now, stop_signal_, os::Scope::tree);
-        const Duration lead_time = core::kill_lead_time_for(tree_.listed_count(), kill_margin_);
+        signaler_.stop(now, stop_signal_, os::Scope::tree);
+        const Duration lead_time = core::kill_lead_time_for(signaler_.listed_count(), kill_margin_);
         static_cast<void>(sequence_.step(now, core::KillLeadTime{lead_time}));
         break;
       }
       case core::StopEffect::kill_tree:
         try_raise_priority();
-        tree_.kill_all();
+        signaler_.kill_all();
         // Kill the cgroup too, which reaches processes that we have no permission to signal.
         if (cgroup_ != nullptr) cgroup_->kill();
         update_status(os::boot_now());
@@ -180,10 +175,10 @@ void Enforcer::feed(TimePoint now, const core::StopInput& input) {
 }
 
 void Enforcer::report_exit() {
-  if (!tree_.main_exit() || exit_reported_) return;
+  if (!tree_.command().exit() || exit_reported_) return;
   exit_reported_ = true;
 
-  const os::ChildExit& end = *tree_.main_exit();
+  const os::ChildExit& end = *tree_.command().exit();
   Event::Type type = Event::Type::exited;
   if (end.signalled) type = end.dumped_core ? Event::Type::dumped_core : Event::Type::killed;
   listener_({.type = type, .number = end.value});
@@ -199,7 +194,7 @@ void Enforcer::report_daemons() {
 /// Reaps the processes that have exited, reports COMMAND's exit, and returns what remains.
 core::TreeStatus Enforcer::reap() {
   // Report the exit before the slow tree scan, so that the runner wakes up in parallel.
-  tree_.poll_main_exit();
+  tree_.command().poll_exit();
   report_exit();
   const os::TreeStatus status = tree_.tree_status();
   // COMMAND may have exited during the scan. Report that before the end of the session.
@@ -225,7 +220,7 @@ void Enforcer::update_status(TimePoint now) {
   const core::TreeStatus status = reap();
   schedule_poll(now, status);
   if (!status.session_empty) complete_forwarded_stop(status);
-  if (!status.tree_empty) stop_daemons_for_outer_run();
+  if (!status.tree_empty) stop_daemons_for_outer_run(now);
 
   if (only_daemons_left_ && waits_for_daemons_) return;
   feed(now, status);

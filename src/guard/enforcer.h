@@ -1,9 +1,8 @@
 // Executes a StopSequence: signals, kills and reaps the descendants of this process. Used by the
 // guard, and by the runner if the guard dies.
 //
-// A second stop signal would interrupt a job's cleanup. A stop therefore omits the processes that
-// have received one: in an earlier stop, from an outer run, or forwarded within the grace period.
-// Any other forwarded signal is always sent, because its sender may repeat it on purpose.
+// While an outer run is stopping the job, its signal counts as a stop and not as a forwarded one,
+// so that no process gets a second stop signal; see os/stop_records.h.
 #pragma once
 
 #include <functional>
@@ -13,6 +12,7 @@
 #include "guard/process.h"
 #include "os/cgroup.h"
 #include "os/process_tree.h"
+#include "os/tree_signaler.h"
 
 namespace redlock::guard {
 
@@ -45,8 +45,7 @@ class Enforcer {
   bool finished() const { return sequence_.state() == core::StopSequence::State::over; }
 
  private:
-  void stop(TimePoint now, int signal, os::Scope scope);
-  void stop_daemons_for_outer_run();
+  void stop_daemons_for_outer_run(TimePoint now);
   void complete_forwarded_stop(const core::TreeStatus& status);
   void report_exit();
   void report_daemons();
@@ -56,14 +55,13 @@ class Enforcer {
   Event::Pids list_alive(bool session_only);
 
   os::ProcessTree tree_;
+  os::TreeSignaler signaler_;
   const int stop_signal_;
   core::StopSequence sequence_;
   const Listener listener_;
   os::Cgroup* const cgroup_;
   const Duration kill_margin_;
-  /// Until then, a process that has received a stop signal may be cleaning up, and gets no other.
-  TimePoint cleanup_until_ = TimePoint::past();
-  /// The signal with which an outer run is stopping the job, or 0.
+  /// The signal with which an outer run is stopping the job, or 0. The daemons get it too.
   int outer_stop_signal_ = 0;
   bool exit_reported_ = false;
   bool waits_for_daemons_ = false;

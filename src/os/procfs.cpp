@@ -9,9 +9,11 @@
 #include <cerrno>
 #include <charconv>
 #include <cstring>
+#include <memory>
 #include <string_view>
 #include <system_error>
 #include <utility>
+#include <vector>
 
 #include "base/text.h"
 #include "base/unique_fd.h"
@@ -214,6 +216,32 @@ std::size_t children_of(pid_t pid, pid_t* children, std::size_t capacity, Listin
     count += read_numbers(base, path.data(), children + count, capacity - count);
   });
   return count;
+}
+
+std::size_t count_descendants(pid_t ancestor) {
+  if (listing() != Listing::by_kernel) return 0;
+
+  // Bound the work in case COMMAND forks indefinitely.
+  constexpr std::size_t kMaxDescendants = 100'000;
+  constexpr std::size_t kMaxChildren = 20'000;
+  // The array is left uninitialized, so that typically only one page is touched.
+  const auto children = std::make_unique_for_overwrite<pid_t[]>(kMaxChildren);
+
+  std::vector<pid_t> found{ancestor};
+  for (std::size_t next = 0; next < found.size() && found.size() < kMaxDescendants; ++next) {
+    const std::size_t count = children_of(found[next], children.get(), kMaxChildren);
+    found.insert(found.end(), children.get(), children.get() + count);
+  }
+  return found.size() - 1;
+}
+
+bool descends_from(pid_t pid, pid_t ancestor) {
+  // Limit the steps, because PID reuse during the traversal could create a cycle.
+  for (int step = 0; step < 4096 && pid > 1; ++step) {
+    if (pid == ancestor) return true;
+    pid = process_stat(pid).parent;
+  }
+  return pid == ancestor && pid > 0;
 }
 
 bool waits_for_child(pid_t pid) {

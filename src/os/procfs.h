@@ -1,4 +1,4 @@
-// Process information from /proc. Only prepare_procfs() may allocate.
+// Process information from /proc. Only prepare_procfs() and count_descendants() may allocate.
 #pragma once
 
 #include <dirent.h>
@@ -108,6 +108,12 @@ std::size_t children_of(pid_t pid, pid_t* children, std::size_t capacity, Listin
 /// Writes the `capacity` (at least 1) most recently forked or adopted children and returns their
 /// number. Requires a single-threaded process and Listing::by_kernel.
 std::size_t newest_children(pid_t* children, std::size_t capacity);
+
+/// The number of descendants of `ancestor`; 0 without CONFIG_PROC_CHILDREN.
+std::size_t count_descendants(pid_t ancestor);
+
+/// Whether `pid` is `ancestor` or an existing descendant of it.
+bool descends_from(pid_t pid, pid_t ancestor);
 
 /// Whether the process is blocked waiting for a child; true if unknown.
 bool waits_for_child(pid_t pid);

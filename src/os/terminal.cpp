@@ -11,7 +11,6 @@
 
 #include "base/text.h"
 #include "base/unique_fd.h"
-#include "os/process_tree.h"
 #include "os/procfs.h"
 
 namespace redlock::os {

@@ -8,6 +8,7 @@
 #include <cerrno>
 
 #include "os/process_tree.h"
+#include "os/tree_signaler.h"
 #include "support/forked.h"
 #include "support/wait.h"
 #include "unit/os/tree_helpers.h"
@@ -96,7 +97,7 @@ TEST_CASE("ProcessTree neither counts nor kills foreign children and their desce
       std::array<pid_t, 4> alive{};
       EXPECT_IN_CHILD(tree.list_alive(alive.data(), alive.size()) == 1 && alive[0] == member);
       EXPECT_IN_CHILD(wait_until([&] {
-        tree.kill_all();
+        TreeSignaler(tree).kill_all();
         return tree.tree_status().tree_empty;
       }));
       EXPECT_IN_CHILD(is_gone(member));

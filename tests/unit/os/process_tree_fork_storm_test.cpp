@@ -109,7 +109,7 @@ TEST_CASE("a live process listed after thousands of zombies is killed in the fir
     const test::Shared<TreeState> state;
     ProcessTree tree({.main = fork_zombies_and_orphan(*state)});
     EXPECT_IN_CHILD(wait_until([&] { return is_adopted(state->pids[0]); }));
-    tree.kill_all();
+    TreeSignaler(tree).kill_all();
     EXPECT_IN_CHILD(wait_until([&] { return !test::is_running(state->pids[0]); }));
     EXPECT_IN_CHILD(kill_until_empty(tree));
   });

@@ -105,21 +105,21 @@ TEST_CASE("the exit status or signal of the main process is reported") {
     CAPTURE(code);
     in_child([code] {
       ProcessTree tree({.main = fork_and_run([code] { ::_exit(code); })});
-      EXPECT_IN_CHILD(!tree.main_exit());
+      EXPECT_IN_CHILD(!tree.command().exit());
       EXPECT_IN_CHILD(wait_for_status(tree, [](const auto& c) { return c.main_ended; }));
-      EXPECT_IN_CHILD(tree.main_exit() && !tree.main_exit()->signalled);
-      EXPECT_IN_CHILD(tree.main_exit() && tree.main_exit()->value == code);
-      EXPECT_IN_CHILD(tree.main_exit() && !tree.main_exit()->dumped_core);
+      EXPECT_IN_CHILD(tree.command().exit() && !tree.command().exit()->signalled);
+      EXPECT_IN_CHILD(tree.command().exit() && tree.command().exit()->value == code);
+      EXPECT_IN_CHILD(tree.command().exit() && !tree.command().exit()->dumped_core);
     });
   }
   for (const int signal : {SIGHUP, SIGKILL, SIGTERM, SIGRTMAX}) {
     CAPTURE(signal);
     in_child([signal] {
       ProcessTree tree({.main = fork_and_run(sleep_forever)});
-      tree.signal(signal, Scope::main);
+      TreeSignaler(tree).signal(signal, Scope::main);
       EXPECT_IN_CHILD(wait_for_status(tree, [](const auto& c) { return c.main_ended; }));
-      EXPECT_IN_CHILD(tree.main_exit() && tree.main_exit()->signalled);
-      EXPECT_IN_CHILD(tree.main_exit() && tree.main_exit()->value == signal);
+      EXPECT_IN_CHILD(tree.command().exit() && tree.command().exit()->signalled);
+      EXPECT_IN_CHILD(tree.command().exit() && tree.command().exit()->value == signal);
     });
   }
 }
@@ -135,13 +135,13 @@ TEST_CASE("a core dump of the main process is reported") {
       ::raise(SIGQUIT);
     });
     ProcessTree tree({.main = main});
-    EXPECT_IN_CHILD(
-        wait_until([&tree] { return tree.poll_main_exit(), tree.main_exit().has_value(); }));
+    EXPECT_IN_CHILD(wait_until(
+        [&tree] { return tree.command().poll_exit(), tree.command().exit().has_value(); }));
     // Whether a core is dumped depends on the host.
     siginfo_t end{};
     ::waitid(P_PID, static_cast<id_t>(main), &end, WEXITED | WNOWAIT);
-    EXPECT_IN_CHILD(tree.main_exit() &&
-                    tree.main_exit()->dumped_core == (end.si_code == CLD_DUMPED));
+    EXPECT_IN_CHILD(tree.command().exit() &&
+                    tree.command().exit()->dumped_core == (end.si_code == CLD_DUMPED));
   });
 }
 
@@ -161,7 +161,7 @@ TEST_CASE("neither job nor tree is empty while the main process runs") {
       EXPECT_IN_CHILD(!status.main_ended && !status.session_empty && !status.tree_empty);
       return is_gone(other);
     }));
-    EXPECT_IN_CHILD(!tree.main_exit());
+    EXPECT_IN_CHILD(!tree.command().exit());
     EXPECT_IN_CHILD(kill_until_empty(tree));
   });
 }
@@ -192,7 +192,7 @@ TEST_CASE("the main process is not reaped while other descendants are alive") {
     EXPECT_IN_CHILD(wait_for_status(tree, [](const auto& c) { return c.tree_empty; }));
     EXPECT_IN_CHILD(is_gone(main));
     // The exit status remains available after reaping.
-    EXPECT_IN_CHILD(tree.main_exit() && tree.main_exit()->value == 5);
+    EXPECT_IN_CHILD(tree.command().exit() && tree.command().exit()->value == 5);
   });
 }
 
@@ -243,7 +243,7 @@ TEST_CASE("a session created by the main process belongs to the job") {
     state->go = true;
     EXPECT_IN_CHILD(wait_for_status(tree, [](const auto& c) { return c.main_ended; }));
     EXPECT_IN_CHILD(!tree.tree_status().session_empty);
-    tree.signal(SIGKILL, Scope::session);
+    TreeSignaler(tree).signal(SIGKILL, Scope::session);
     EXPECT_IN_CHILD(wait_for_status(tree, [](const auto& c) { return c.session_empty; }));
     EXPECT_IN_CHILD(is_gone(state->pids[0]));
     EXPECT_IN_CHILD(!is_gone(state->pids[1]));
@@ -258,10 +258,10 @@ TEST_CASE("a tree without a main process can be listed and killed") {
     ProcessTree tree({});
     const TreeStatus status = tree.tree_status();
     EXPECT_IN_CHILD(status.main_ended && !status.tree_empty);
-    tree.signal(SIGKILL, Scope::main);
+    TreeSignaler(tree).signal(SIGKILL, Scope::main);
     EXPECT_IN_CHILD(list_alive(tree).size() == 2);
     EXPECT_IN_CHILD(kill_until_empty(tree));
-    EXPECT_IN_CHILD(!tree.main_exit());
+    EXPECT_IN_CHILD(!tree.command().exit());
     EXPECT_IN_CHILD(has_no_children());
   });
 }
@@ -271,9 +271,9 @@ TEST_CASE("signalling an empty tree does nothing") {
     ProcessTree tree({});
     EXPECT_IN_CHILD(tree.tree_status().tree_empty);
     EXPECT_IN_CHILD(tree.tree_status().session_empty);
-    tree.signal(SIGKILL, Scope::session);
-    tree.signal(SIGKILL, Scope::tree);
-    EXPECT_IN_CHILD(tree.kill_all() == 0);
+    TreeSignaler(tree).signal(SIGKILL, Scope::session);
+    TreeSignaler(tree).signal(SIGKILL, Scope::tree);
+    EXPECT_IN_CHILD(TreeSignaler(tree).kill_all() == 0);
   });
 }
 
@@ -284,9 +284,9 @@ TEST_CASE("the main process and its group are not signalled after it is reaped")
     EXPECT_IN_CHILD(wait_for_status(tree, [](const auto& c) { return c.tree_empty; }));
     EXPECT_IN_CHILD(is_gone(main));
     // An accidental kill(-1) or kill(0) would kill the test.
-    tree.signal(SIGKILL, Scope::main);
-    tree.signal(SIGKILL, Scope::session);
-    EXPECT_IN_CHILD(tree.kill_all() == 0);
+    TreeSignaler(tree).signal(SIGKILL, Scope::main);
+    TreeSignaler(tree).signal(SIGKILL, Scope::session);
+    EXPECT_IN_CHILD(TreeSignaler(tree).kill_all() == 0);
   });
 }
 
@@ -317,12 +317,12 @@ TEST_CASE("processes that cannot be killed (EPERM) are counted and reported as a
     EXPECT_IN_CHILD(wait_until([&] { return state->all_started(2); }));
     EXPECT_IN_CHILD(::setresuid(65534, 65534, 65534) == 0);
     ProcessTree tree({.main = main});
-    EXPECT_IN_CHILD(tree.kill_all() == 2);
+    EXPECT_IN_CHILD(TreeSignaler(tree).kill_all() == 2);
     EXPECT_IN_CHILD(!tree.tree_status().main_ended);
     EXPECT_IN_CHILD(list_alive(tree) == std::set<pid_t>{state->pids[0], state->pids[1]});
     state->go = true;
     EXPECT_IN_CHILD(wait_for_status(tree, [](const auto& c) { return c.tree_empty; }));
-    EXPECT_IN_CHILD(tree.main_exit() && !tree.main_exit()->signalled);
+    EXPECT_IN_CHILD(tree.command().exit() && !tree.command().exit()->signalled);
   });
 }
 

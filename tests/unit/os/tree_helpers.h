@@ -14,6 +14,7 @@
 #include <set>
 
 #include "os/process_tree.h"
+#include "os/tree_signaler.h"
 #include "support/wait.h"
 
 namespace redlock::os {
@@ -56,8 +57,9 @@ inline std::set<pid_t> list_alive(ProcessTree& tree) {
 
 /// Kills and polls until the tree is empty, as the guard does.
 inline bool kill_until_empty(ProcessTree& tree) {
-  return test::wait_until([&tree] {
-    tree.kill_all();
+  TreeSignaler signaler(tree);
+  return test::wait_until([&] {
+    signaler.kill_all();
     return tree.tree_status().tree_empty;
   });
 }

@@ -10,9 +10,11 @@
 #include <string>
 
 #include "os/process_tree.h"
+#include "os/tree_signaler.h"
 #include "support/forked.h"
 #include "support/process.h"
 #include "support/wait.h"
+#include "unit/os/tree_helpers.h"
 
 namespace redlock::os {
 namespace {
@@ -25,6 +27,9 @@ using test::wait_until;
 const int kCounted = SIGRTMIN;
 /// Has a higher number, so it is delivered after every earlier kCounted.
 const int kLast = SIGRTMIN + 1;
+
+constexpr TimePoint kStart = TimePoint::from_ns(1);
+constexpr Duration kGracePeriod = Duration::seconds(5);
 
 struct Member {
   std::atomic<pid_t> pid{0};
@@ -92,23 +97,17 @@ std::string counts(Members& members) {
   return digits;
 }
 
-void end_all(ProcessTree& tree) {
-  EXPECT_IN_CHILD(wait_until([&tree] {
-    tree.kill_all();
-    return tree.tree_status().tree_empty;
-  }));
-}
-
 /// counts() after `send`.
 template <class Send>
 void expect_counts(bool own_group, const Send& send, const std::string& expected) {
   const test::Shared<Members> members;
   const pid_t main = start_members(*members, own_group);
   ProcessTree tree({.main = main, .group = own_group ? main : 0});
-  send(tree);
+  TreeSignaler signaler(tree, kGracePeriod);
+  send(signaler);
   const std::string got = counts(*members);
   EXPECT_IN_CHILD(got == expected);
-  end_all(tree);
+  EXPECT_IN_CHILD(kill_until_empty(tree));
 }
 
 TEST_CASE("Scope::main selects only the main process") {
@@ -116,7 +115,8 @@ TEST_CASE("Scope::main selects only the main process") {
     CAPTURE(own_group);
     in_child([own_group] {
       expect_counts(
-          own_group, [](ProcessTree& tree) { tree.signal(kCounted, Scope::main); }, "10000");
+          own_group, [](TreeSignaler& signaler) { signaler.signal(kCounted, Scope::main); },
+          "10000");
     });
   }
 }
@@ -126,15 +126,16 @@ TEST_CASE("Scope::session selects each process in the session once, in any proce
     CAPTURE(own_group);
     in_child([own_group] {
       expect_counts(
-          own_group, [](ProcessTree& tree) { tree.signal(kCounted, Scope::session); }, "11101");
+          own_group, [](TreeSignaler& signaler) { signaler.signal(kCounted, Scope::session); },
+          "11101");
     });
   }
 }
 
 TEST_CASE("repeated signals to the job are all delivered") {
   in_child([] {
-    const auto thrice = [](ProcessTree& tree) {
-      for (int i = 0; i < 3; ++i) tree.signal(kCounted, Scope::session);
+    const auto thrice = [](TreeSignaler& signaler) {
+      for (int i = 0; i < 3; ++i) signaler.signal(kCounted, Scope::session);
     };
     expect_counts(false, thrice, "33303");
   });
@@ -145,7 +146,8 @@ TEST_CASE("Scope::tree selects every descendant once, in any session") {
     CAPTURE(own_group);
     in_child([own_group] {
       expect_counts(
-          own_group, [](ProcessTree& tree) { tree.signal(kCounted, Scope::tree); }, "11111");
+          own_group, [](TreeSignaler& signaler) { signaler.signal(kCounted, Scope::tree); },
+          "11111");
     });
   }
 }
@@ -155,22 +157,21 @@ TEST_CASE("a stop reaches only the processes that have no stop signal yet") {
     for (const Scope first : {Scope::main, Scope::session, Scope::tree}) {
       CAPTURE(own_group);
       CAPTURE(static_cast<int>(first));
-      const auto send = [first](ProcessTree& tree) {
-        tree.forward_stop_signal(kCounted, first);
-        tree.stop(kCounted, Scope::tree);
-        tree.stop(kCounted, Scope::tree);
+      const auto send = [first](TreeSignaler& signaler) {
+        signaler.forward_stop_signal(kStart, kCounted, first);
+        signaler.stop(kStart, kCounted, Scope::tree);
+        signaler.stop(kStart, kCounted, Scope::tree);
       };
       in_child([&] { expect_counts(own_group, send, "11111"); });
     }
   }
 }
 
-TEST_CASE("a stop signal is repeated if it is forwarded again, or has been forgotten") {
-  const auto send = [](ProcessTree& tree) {
-    tree.forward_stop_signal(kCounted, Scope::session);
-    tree.forward_stop_signal(kCounted, Scope::session);
-    tree.forget_stop_signals();
-    tree.stop(kCounted, Scope::tree);
+TEST_CASE("a stop signal is repeated if it is forwarded again, or after the grace period") {
+  const auto send = [](TreeSignaler& signaler) {
+    signaler.forward_stop_signal(kStart, kCounted, Scope::session);
+    signaler.forward_stop_signal(kStart, kCounted, Scope::session);
+    signaler.stop(kStart + kGracePeriod, kCounted, Scope::tree);
   };
   in_child([&] { expect_counts(true, send, "33313"); });
 }
@@ -180,11 +181,11 @@ TEST_CASE("Scope::session still works after the main process has exited") {
     const test::Shared<Members> members;
     ProcessTree tree({.main = start_members(*members, false)});
     (*members)[kMain].last = 1;  // it is killed and cannot acknowledge
-    tree.signal(SIGKILL, Scope::main);
+    TreeSignaler(tree).signal(SIGKILL, Scope::main);
     EXPECT_IN_CHILD(wait_until([&] { return tree.tree_status().main_ended; }));
-    tree.signal(kCounted, Scope::session);
+    TreeSignaler(tree).signal(kCounted, Scope::session);
     EXPECT_IN_CHILD(counts(*members) == "01101");
-    end_all(tree);
+    EXPECT_IN_CHILD(kill_until_empty(tree));
   });
 }
 
@@ -196,13 +197,13 @@ TEST_CASE("nothing outside the tree gets a signal") {
     ::sigaddset(&counted, kCounted);
     ::sigprocmask(SIG_BLOCK, &counted, nullptr);
     ProcessTree tree({.main = start_members(*members, false)});
-    tree.signal(kCounted, Scope::session);
-    tree.signal(kCounted, Scope::tree);
-    tree.signal(kCounted, Scope::main);
+    TreeSignaler(tree).signal(kCounted, Scope::session);
+    TreeSignaler(tree).signal(kCounted, Scope::tree);
+    TreeSignaler(tree).signal(kCounted, Scope::main);
     sigset_t pending;
     ::sigpending(&pending);
     EXPECT_IN_CHILD(::sigismember(&pending, kCounted) == 0);
-    end_all(tree);
+    EXPECT_IN_CHILD(kill_until_empty(tree));
   });
 }
 
@@ -214,7 +215,7 @@ TEST_CASE("each stop and continuation of the main process is reported once") {
     ProcessTree tree({.main = main});
     std::optional<int> change;
     const auto changed = [&] {
-      change = tree.main_stop_changed();
+      change = tree.command().poll_stop_change();
       return change.has_value();
     };
     EXPECT_IN_CHILD(!changed());
@@ -231,7 +232,7 @@ TEST_CASE("each stop and continuation of the main process is reported once") {
     EXPECT_IN_CHILD(wait_until([&] { return tree.tree_status().main_ended; }));
     EXPECT_IN_CHILD(!changed());
     // Polling for stops must not consume the exit status.
-    EXPECT_IN_CHILD(tree.main_exit() && tree.main_exit()->value == SIGKILL);
+    EXPECT_IN_CHILD(tree.command().exit() && tree.command().exit()->value == SIGKILL);
   });
 }
 
@@ -246,7 +247,7 @@ TEST_CASE("stopped processes are killed") {
         return stat && stat->state == 'T';
       }));
     }
-    end_all(tree);
+    EXPECT_IN_CHILD(kill_until_empty(tree));
   });
 }
 
