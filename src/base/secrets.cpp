@@ -86,15 +86,17 @@ bool starts_next_field(std::string_view text) {
   if (!has_any_of(text.substr(0, 1), ",;&?|")) return false;
   text.remove_prefix(1);
 
-  const auto is_in_key = [](char c) { return is_letter(c) || c == '_' || c == '-' || c == '.'; };
+  const auto is_in_key = [](char c) {
+    return is_letter(c) || is_digit(c) || c == '_' || c == '-' || c == '.';
+  };
   const std::string_view rest(std::ranges::find_if_not(text, is_in_key), text.end());
   return rest.size() < text.size() && (rest.starts_with('=') || rest.starts_with(kSchemeEnd));
 }
 
 /// Whether `text`, which starts with "://", is a URL in a list that evidently ends after its host
-/// and port. A later '@' then belongs to another element. The rule is narrow, because a password
-/// can contain any of these characters.
-bool ends_after_host(std::string_view text) {
+/// and port, so that its apparent `password` spans other elements. The rule is narrow, because a
+/// real password can contain any of these characters.
+bool ends_after_host(std::string_view text, std::string_view password) {
   text.remove_prefix(kSchemeEnd.size());
   const std::string_view host = text.substr(0, text.find_first_of(",;&?|\"'/@"));
   const std::string_view rest = text.substr(host.size());
@@ -103,7 +105,9 @@ bool ends_after_host(std::string_view text) {
   if (colon == kNone) return starts_next_json_value(rest);
 
   const bool has_port = colon > 0 && parse_integer<unsigned short>(host.substr(colon + 1)) >= 10;
-  return has_port && (starts_next_json_value(rest) || starts_next_field(rest));
+  // Without a '/', text such as "://app:42,a=b@db" is a valid URL with a password.
+  const bool has_next_field = has_any_of(password, "/") && starts_next_field(rest);
+  return has_port && (has_next_field || starts_next_json_value(rest));
 }
 
 /// Matches "[?&,]password=".
@@ -162,7 +166,7 @@ std::vector<std::string_view> find_secrets(std::string_view text) {
   LastAtSign last_at;
   return find_all(text, [&last_at](std::string_view rest) -> std::optional<std::string_view> {
     std::optional<std::string_view> secret = match_user_info(rest, last_at);
-    if (secret && ends_after_host(rest)) return std::nullopt;
+    if (secret && ends_after_host(rest, *secret)) return std::nullopt;
     if (!secret) secret = match_password_value(rest);
     if (!secret) secret = match_pem_block(rest);
 
@@ -193,7 +197,8 @@ bool resembles_json(std::string_view text) {
 
   const std::string_view name = text.substr(0, text.find('}'));
   const std::string_view rest = text.substr(name.size());
-  const bool is_placeholder = rest.starts_with(name.starts_with("{{") ? "}}" : "}/");
+  const bool is_placeholder = rest.starts_with("}/") || rest.starts_with("}.") ||
+                              (name.starts_with("{{") && rest.starts_with("}}"));
   return !is_placeholder || has_any_of(name, ":");
 }
 

@@ -18,7 +18,7 @@ std::vector<std::string_view> find_url_passwords(std::string_view text);
 
 /// Returns `text` with `***` in place of each password in a URL, each value of `password=`, and
 /// each PEM block. The placeholder PASSWORD is kept, because messages use it in example URLs.
-/// So is a port that the next field of a list follows, as in `url=http://host:80,by=ann@host`.
+/// So is a port that the next field of a list follows, as in `http://host:80,ref=a/b,by=ann@host`.
 std::string mask_secrets(std::string_view text);
 
 bool has_secret(std::string_view text);

@@ -18,7 +18,8 @@ TEST_CASE("mask_secrets replaces passwords and keys, and keeps the rest of a mes
       {"redis://u:12,a/b@h redis://u:a,b=c/d@h", "redis://u:***@h redis://u:***@h"},
       {"redis://:12,a=b/c@h redis://u,x=1:pw@h", "redis://:***@h redis://u,x=1:***@h"},
       {"redis://u:a:12,b=c@h redis://u:12\"a@h", "redis://u:***@h redis://u:***@h"},
-      {"redis://u:1,a=b@h redis://u:12',b@h", "redis://u:***@h redis://u:***@h"},
+      {"redis://app:2024&Key=x9@db", "redis://app:***@db"},
+      {"redis://u:1,a=b/c@h redis://u:12',b@h", "redis://u:***@h redis://u:***@h"},
       {"a=http://h:80,b=redis://u:x/y@h", "a=http://h:80,b=redis://u:***@h"},
       {"http://h/a@b redis://:x/y@h x://:a/b", "http://h/a@b redis://:***@h x://:a/b"},
       {"https://ci:token@host/module@v1", "https://ci:***@host/module@v1"},
@@ -49,8 +50,8 @@ TEST_CASE("mask_secrets keeps text without a secret") {
 TEST_CASE("mask_secrets keeps a list of fields in which a mail address follows a URL") {
   for (const char* text :
        {"url=http://ci.example:8080,ref=heads/main,by=ann@example.com",
-        "url=http://ci:8080;by=ann@example.com", "http://[::1]:80?ref=a/b&by=ann@example.com",
-        "http://a:8080,https://b/~ann@example.com",
+        "url=http://ci:8080;s3_key=a/b;by=ann@example.com",
+        "http://[::1]:80?ref=a/b&by=ann@example.com", "http://a:8080,https://b/~ann@example.com",
         R"({"url":"http://ci.example:8080","ref":"heads/main","by":"ann@example.com"})",
         R"({"url":"https://ci.example","by":"ann@example.com"})",
         "{'urls':['http://ci:8080'],'by':'ann@example.com'}"})
@@ -58,13 +59,13 @@ TEST_CASE("mask_secrets keeps a list of fields in which a mail address follows a
 }
 
 TEST_CASE("the password of a server URL is found even if it resembles a list of fields") {
-  const std::vector<std::string_view> expected = {"12,a=b"};
-  CHECK(find_url_passwords("redis://u:12,a=b@h") == expected);
+  const std::vector<std::string_view> expected = {"12,a=b/c"};
+  CHECK(find_url_passwords("redis://u:12,a=b/c@h") == expected);
 }
 
 TEST_CASE("a long text of repeated delimiters is not searched again from each of them") {
   // With quadratic time, each of these would take hours.
-  for (const char* part : {"://", "://:", "://a:b/", "://h:80,k=@/", "://a/@",
+  for (const char* part : {"://", "://:", "://a:b/", "://h:80,k=/@", "://a/@",
                            "://:@sha256:", "?password=&", "password=;", "-----END"}) {
     std::string text;
     while (text.size() < 2'000'000) text += part;
@@ -82,13 +83,14 @@ TEST_CASE("printable masks a secret that it would otherwise cut") {
 }
 
 TEST_CASE("an ordinary path does not resemble the content of a file") {
-  for (const char* path : {"key.pem", "key.pem\n", "env=prod/key", "CN=redis.example.pem",
-                           "certs/Production2026/redis-client/redlock-run-config",
-                           "certs/Production2026/redis-client/private-key.pem",
-                           "/run/secrets/Production2026/redis/client/private/key",
-                           "build/3f786850e387550fdab836ed7e6dc881de23001b/config",
-                           "Build/app-3F786850E387550FDAB836ED7E6DC881/Config",
-                           "{{workdir}}/x.conf", "{{ name }}.conf", "{workdir}/config"})
+  for (const char* path :
+       {"key.pem", "key.pem\n", "env=prod/key", "CN=redis.example.pem",
+        "certs/Production2026/redis-client/redlock-run-config",
+        "certs/Production2026/redis-client/private-key.pem",
+        "/run/secrets/Production2026/redis/client/private/key",
+        "build/3f786850e387550fdab836ed7e6dc881de23001b/config",
+        "Build/app-3F786850E387550FDAB836ED7E6DC881/Config", "{{workdir}}/x.conf",
+        "{{ name }}.conf", "{workdir}/config", "{env}.conf"})
     CHECK_MESSAGE(!resembles_file_content(path), path);
 }
 
