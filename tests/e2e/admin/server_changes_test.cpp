@@ -282,22 +282,26 @@ TEST_CASE("the manual's users survive a restart") {
   CHECK_EXIT(run_as_cron("other"), exit_with(77));
 }
 
-TEST_CASE("each step of the manual's password rotation survives a restart") {
+/// Enters the step of "Rotate a password" that contains `text`, and saves the user.
+void follow_rotation(Server& server, const std::string& text) {
+  const std::string line = value_in(code_block(kServersPage, "Rotate a password", text), "echo '");
+  server.enter(line.substr(0, line.find('\'')));
+  server.password = "a-new-password";
+  server.save_user("default");
+}
+
+TEST_CASE("the manual's password rotation removes the old password, despite a restart midway") {
   Server server(each_set_up(), "a-long-password", {"appendonly yes"});
-  const auto follow = [&server](const char* command) {
-    const std::string block = code_block(kServersPage, "Rotate a password", command);
-    for (const std::string& arguments : steps_in(block, "redis-cli -h lock-server "))
-      server.enter(arguments);
-    server.password = "a-new-password";
-    server.save_user("default");
-  };
   const Launch old_job = redlock({"-r", server.url(), "job", "true"});
 
-  follow("ACL SETUSER");
+  follow_rotation(server, "default >");
+  // With this setting, CONFIG SET requirepass would have no effect after the restart.
+  server.save("requirepass a-new-password");
   server.restart();
   CHECK_EXIT(old_job.run(), exit_with(0));
 
-  follow("CONFIG SET requirepass");
+  follow_rotation(server, "resetpass");
+  CHECK_EXIT(old_job.run(), exit_with(77));
   server.restart();
   CHECK_EXIT(old_job.run(), exit_with(77));
 }

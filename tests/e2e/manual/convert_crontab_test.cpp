@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <initializer_list>
 #include <string>
+#include <utility>
 
 #include "e2e/manual/cron_daemon.h"
 #include "e2e/virtual_time.h"
@@ -46,8 +47,10 @@ class CronFleet {
   /// `hosts` are separated by spaces.
   void set_primary(const std::string& hosts) const { sandbox.write("/srv/primary", hosts + "\n"); }
 
-  /// Advances to 02:30 on `day` of January; 32 is February 1.
-  void begin_night(int day) { advance_to((day - 7) * VirtualTime::kDay); }
+  /// Advances to 30 minutes past `hour`, in UTC, on `day` of January; 32 is February 1.
+  void begin_night(int day, int hour = 2) {
+    advance_to((day - 7) * VirtualTime::kDay + (hour - 2) * VirtualTime::kHour);
+  }
   void advance_minutes(int minutes) { advance_to(seconds_ + minutes * VirtualTime::kMinute); }
 
   /// Starts cron on `host`, and returns when it has started all of `lines`.
@@ -55,7 +58,7 @@ class CronFleet {
     // Cron starts the lines in forward or reverse order, so one of the two marks comes last.
     const std::string mark = "* * * * * printf x >> /srv/marks\n";
     sandbox.write("/srv/marks", "", 0666);
-    Run cron = start_cron(sandbox, clock_variables() + mark + with_path(lines) + mark, "UTC", host);
+    Run cron = start_cron(sandbox, clock_variables() + mark + with_path(lines) + mark, zone, host);
     cron.run_until([this] { return sandbox.read("/srv/marks") == "xx"; });
     return cron;
   }
@@ -96,6 +99,8 @@ class CronFleet {
   }
 
   Sandbox sandbox{kGroupMember};
+  /// The time zone of the jobs.
+  std::string zone = "UTC";
 
  private:
   void advance_to(std::int64_t seconds) {
@@ -116,8 +121,14 @@ std::string primary_line() {
   return conversion("Can a test skip the work?", "is-primary");
 }
 
+/// The command of the line for the last day of the month, which cron starts daily at 04:30.
+std::string month_end_command() {
+  return value_in(conversion("Can a test skip the work?", "/srv/bill"), "30 4 * * * ");
+}
+
+/// The clock of cron itself is always at 02:30, so this line has other time fields.
 std::string month_end_line() {
-  return conversion("Can a test skip the work?", "/srv/bill");
+  return "30 2 * * * " + month_end_command() + "\n";
 }
 
 /// Returns `code`, which `page` must quote in its prose.
@@ -258,7 +269,7 @@ TEST_CASE("conversion: a job for the month's last day stays failed until its rer
   fleet.write_job("bill", "[ $(hostname) != broken ] || exit 1");
   const auto run_nights = [&fleet](std::initializer_list<int> days, const char* first_host) {
     for (const int day : days) {
-      fleet.begin_night(day);
+      fleet.begin_night(day, 4);
       fleet.run({first_host, "web2"}, month_end_line());
     }
   };
@@ -275,8 +286,8 @@ TEST_CASE("conversion: a job for the month's last day stays failed until its rer
 
   fleet.write_job("bill");
   fleet.administer(replace_all(replace_all(guide("Rerun a job", "--forget"), "nightly", "bill"),
-                               "30 2 * * *", "*-*~1 02:30"));
-  fleet.administer(replace_all(value_in(month_end_line(), "30 2 * * * "), "--max-delay 1h ", ""));
+                               "30 2 * * *", "*-*~1 04:30"));
+  fleet.administer(replace_all(month_end_command(), "--max-delay 1h ", ""));
   const std::string rerun = fleet.sandbox.ran();
   CHECK(rerun.starts_with("2 "));
 
@@ -290,12 +301,12 @@ TEST_CASE("conversion: the line for the month's last day replaces a daily one wi
   SKIP_UNLESS(has_program("cron", "cron"));
   CronFleet fleet;
   for (const int day : {31, 32}) {
-    fleet.begin_night(day);
-    fleet.run({"web1"}, "30 2 * * * redlock-run -q --schedule '30 2 * * *' bill true\n");
+    fleet.begin_night(day, 4);
+    fleet.run({"web1"}, "30 2 * * * redlock-run -q --schedule '30 4 * * *' bill true\n");
   }
 
   for (const int day : {33, 34, 35, 59, 60}) {
-    fleet.begin_night(day);
+    fleet.begin_night(day, 4);
     fleet.run({"web1", "web2"}, month_end_line());
     const std::string reports = fleet.alarms();
     CHECK(contains(reports, "under a different schedule"));
@@ -304,11 +315,72 @@ TEST_CASE("conversion: the line for the month's last day replaces a daily one wi
   CHECK_SAFETY(fleet.sandbox.ran() == "28 web1\n");
 }
 
+TEST_CASE("conversion: the line for the month's last day replaces one at 02:30 with one report") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("cron", "cron"));
+  CronFleet fleet;
+  fleet.begin_night(31);
+  fleet.run({"web1"}, replace_all(month_end_line(), "04:30", "02:30"));
+
+  for (const int day : {32, 33, 59}) {
+    fleet.begin_night(day, 4);
+    fleet.run({"web1", "web2"}, month_end_line());
+    const std::string reports = fleet.alarms();
+    CHECK(contains(reports, "did not start within"));
+    CHECK_MESSAGE(lines_of(reports).size() == 1, reports);
+  }
+  CHECK_SAFETY(fleet.sandbox.ran() == "31 web1\n28 web1\n");
+}
+
+TEST_CASE("conversion: the month's last day is not lost if daylight saving time begins on it") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("cron", "cron"));
+  CronFleet fleet;
+  fleet.zone = "Europe/Berlin";
+
+  // 04:30 in Berlin is 03:30 UTC on February 28 and March 30, and 02:30 UTC from March 31, 2030.
+  for (const auto& [day, hour] : {std::pair{59, 3}, {89, 3}, {90, 2}, {91, 2}}) {
+    fleet.begin_night(day, hour);
+    fleet.run({"web1", "web2"}, month_end_line());
+  }
+  CHECK(fleet.alarms() == "");
+  CHECK_SAFETY(fleet.sandbox.ran() == "28 web1\n31 web1\n");
+}
+
+TEST_CASE("conversion: a line with flock -n runs once on two hosts that start in turn") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("cron", "cron"));
+  CronFleet fleet;
+  CHECK(conversion("Convert a crontab", "flock -n").ends_with(" /srv/backup\n"));
+  const std::string line = conversion("Convert a crontab", "-c '/srv/backup'");
+
+  fleet.run({"web1", "web2"}, line);
+  fleet.begin_night(8);
+  fleet.run({"web2", "web1"}, line);
+  CHECK(fleet.alarms() == "");
+  CHECK_SAFETY(fleet.sandbox.ran() == "7 web1\n8 web2\n");
+}
+
+TEST_CASE("conversion: with --, a host that lacks the program leaves the run to another") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("cron", "cron"));
+  CronFleet fleet;
+  const std::string line =
+      replace_all(conversion("Convert a crontab", "-c '/srv/backup'"), "-c '/srv/backup'",
+                  quoted_in(kConvertPage, "-- /srv/backup"));
+
+  fleet.sandbox.remove("/srv/backup");
+  fleet.run({"web1"}, line);
+  fleet.write_job("backup");
+  fleet.run({"web2", "web3"}, line);
+  CHECK_SAFETY(fleet.sandbox.ran() == "7 web2\n");
+}
+
 TEST_CASE("conversion: with its own prefix, staging does not take the run from production") {
   SKIP_UNLESS(is_privileged());
   SKIP_UNLESS(has_program("cron", "cron"));
   CronFleet fleet;
-  const std::string line = conversion("Convert a crontab", "redlock-run ");
+  const std::string line = conversion("Convert a crontab", "nightly");
   fleet.sandbox.write(
       "/srv/staging.conf",
       recipe_config() + quoted_in(kTroubleshootingPage, "prefix = staging:") + "\n");

@@ -51,6 +51,37 @@ TEST_CASE("guide: a failed job is acknowledged") {
   CHECK_EXIT(monitor.run(), exit_with(0));
 }
 
+TEST_CASE("guide: only a pause silences a job that keeps failing") {
+  RedisServer server;
+  VirtualTime time(server);
+  const auto fails_and_is_reported = [&time](std::int64_t hour) {
+    time.advance_to(hour * VirtualTime::kHour);
+    time.run({"--schedule", "30 * * * *", "nightly", "false"});
+    time.advance_to(hour * VirtualTime::kHour + 20 * VirtualTime::kMinute);
+    return contains(time.run({"-q", "--history", "--overdue", "15m", "--remind", "12h"}).out,
+                    "nightly: overdue");
+  };
+  CHECK(fails_and_is_reported(0));
+  CHECK(!fails_and_is_reported(1));
+
+  CHECK_EXIT(time.run({"--pause", "1s", "nightly"}), exit_with(0));
+  CHECK(fails_and_is_reported(2));
+
+  CHECK(contains(source_text(kGuidePage), "`--pause 2d nightly`"));
+  CHECK_EXIT(time.run({"--pause", "2d", "nightly"}), exit_with(0));
+  for (const int hour : {3, 20, 40}) CHECK(!fails_and_is_reported(hour));
+}
+
+TEST_CASE("guide: a time is listed as missed only after 15 minutes") {
+  RedisServer server;
+  VirtualTime time(server);
+  CHECK_EXIT(time.run({"--schedule", "30 2 * * *", "nightly", "true"}), exit_with(0));
+  for (const int minutes : {14, 16}) {
+    time.advance_to(VirtualTime::kDay + minutes * VirtualTime::kMinute);
+    CHECK(contains(time.run({"--history", "nightly"}).out, "missed ") == (minutes > 15));
+  }
+}
+
 TEST_CASE("guide: a rerun with the job's own line is not repeated, unlike an extra run") {
   SKIP_UNLESS(is_privileged());
   const Sandbox sandbox(kGroupMember);
@@ -90,7 +121,8 @@ TEST_CASE("guide: a job is rerun after a failure, after a success and during a c
   CHECK(contains(sandbox.shell("redlock-run --status nightly").run().out, "free again in"));
   CHECK_EXIT(rerun.run(), exit_with(75));
   const std::string end_cooldown = recipe("Jobs without a fixed schedule", "--break");
-  run_procedure(sandbox, replace_all(end_cooldown, "refresh", "nightly"));
+  CHECK_EXIT(sandbox.shell(replace_all(end_cooldown, "refresh", "nightly")).run(), exit_with(64));
+  run_procedure(sandbox, replace_all(end_cooldown, "refresh", "nightly --yes"));
   CHECK_EXIT(rerun.run(), exit_with(0));
   CHECK(sandbox.ran() == "nightly: report\nnightly: report\n");
 }
@@ -277,7 +309,7 @@ TEST_CASE("guide: jobs run at every step of a password rotation") {
   const Launch job_with_old_password =
       Launch(job).env("REDLOCK_RUN_REDIS", "redis://:" + sandbox.password() + "@lock-server");
   CHECK_EXIT(job.run(), exit_with(0));
-  for (const char* step : {"ACL SETUSER", "sed -i", "CONFIG SET requirepass"}) {
+  for (const char* step : {"default >", "sed -i", "resetpass"}) {
     CHECK_EXIT(job_with_old_password.run(), exit_with(0));
     run_procedure(sandbox, code_block(kServersPage, "Rotate a password", step));
     CHECK_EXIT(job.run(), exit_with(0));

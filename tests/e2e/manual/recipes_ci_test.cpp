@@ -68,9 +68,9 @@ class CiRunner {
       }
     }
     sandbox.write("/srv/job-" + job, commands);
-    return with_variables(
-        sandbox.launch({"bash", "-e", "job-" + job}), entry(file, "variables"),
-        {{"$LOCK_PASSWORD", secret}, {"$CI_JOB_URL", "https://ci.example/app/jobs/" + job_id}});
+    return with_variables(sandbox.launch({"bash", "-e", "job-" + job}), entry(file, "variables"),
+                          {{"$CI_JOB_URL", "https://ci.example/app/jobs/" + job_id}})
+        .env("LOCK_PASSWORD", secret);
   }
 
   Launch deployment(bool github, const std::string& id = "1") const {
@@ -199,6 +199,15 @@ TEST_CASE("CI: a deployment can call the recipes for scripts and migrations") {
     CHECK(sandbox.ran() ==
           "import-lock: import.real [1]\nmigrate: migrate\n"
           "deploy-production: serve\ndeploy-production: verify.sh\n");
+  }
+}
+
+TEST_CASE("CI: redis-cli in a deployment does not send the password of the lock server") {
+  SKIP_UNLESS(is_privileged());
+  for (const bool github : {true, false}) {
+    const CiRunner runner(kGroupMember);
+    runner.set_deployment("redis-cli PING\n");
+    CHECK(contains(runner.deployment(github).run().out, "NOAUTH"));
   }
 }
 

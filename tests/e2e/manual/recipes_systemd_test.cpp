@@ -28,6 +28,8 @@ std::string unit_diagnostics(const SystemdHost& host, const std::string& unit) {
   return result.out + result.err + (result.termination == exit_with(0) ? "" : result.termination);
 }
 
+/// The timers of the manual are due 30 minutes past this hour.
+constexpr int kTimerHour = 4;
 const std::string kReportService = "redlock-run@report.service";
 const std::string kReportTimer = "redlock-run@report.timer";
 
@@ -123,7 +125,7 @@ TEST_CASE("systemd timer: three hosts run each night's job once, despite catch-u
                 "[Timer]\nRandomizedDelaySec=500ms\nAccuracySec=1ms\n");
   sandbox.write(drop_in_path(kReportService, "results"),
                 "[Service]\nExecStopPost=sh -c 'printenv SERVICE_RESULT >> /srv/results'\n");
-  const NightlyZones zones;
+  const NightlyZones zones(kTimerHour);
   set_report_zone(sandbox, zones.first_night());
   const SystemdHost first(sandbox);
   const SystemdHost second(sandbox);
@@ -145,7 +147,7 @@ TEST_CASE("systemd timer: three hosts run each night's job once, despite catch-u
   wait_for_report_results(sandbox, 3);
   CHECK(sandbox.ran() == one_run);
   CHECK(wait_until([&] {
-    return contains(late.property(kReportTimer, "NextElapseUSecRealtime"), " 02:30:00 ");
+    return contains(late.property(kReportTimer, "NextElapseUSecRealtime"), " 04:30:00 ");
   }));
 
   // The next night's trigger, moved to two seconds from now.
@@ -162,14 +164,14 @@ TEST_CASE("systemd timer: after a failure, starting the unit runs nothing, but t
   SKIP_UNLESS(has_program("systemctl", "systemd"));
   Sandbox sandbox(root_and_group_member());
   install_report(sandbox, "#!/bin/sh\necho attempt >> /srv/ran\n[ -e /srv/repaired ]\n");
-  const std::string zone = NightlyZones().first_night();
+  const std::string zone = NightlyZones(kTimerHour).first_night();
   set_report_zone(sandbox, zone);
   const SystemdHost host(sandbox);
   CHECK_EXIT(host.shell("systemctl start " + kReportService).run(), exit_with(1));
   sandbox.write("/srv/repaired", "");
   host.systemctl("start " + kReportService);
   CHECK(sandbox.ran() == "attempt\n");
-  const std::string forget = "redlock-run --forget report --schedule '*-*-* 02:30' --yes";
+  const std::string forget = "redlock-run --forget report --schedule '*-*-* 04:30' --yes";
   Launch retry = host.shell(forget + " && systemctl start " + kReportService);
   CHECK_EXIT(retry.without_env("REDLOCK_RUN_CONFIG").env("CRON_TZ", zone).run(), exit_with(0));
   CHECK(sandbox.ran() == "attempt\nattempt\n");
@@ -198,7 +200,7 @@ TEST_CASE("systemd service: with --attempts and -w in the drop-in, a waiting hos
   install_template_units(sandbox);
   write_files(sandbox, with_unit_options(for_user_of(sandbox, TimerRecipe().drop_ins),
                                          "--attempts 3 -w 2h"));
-  set_report_zone(sandbox, NightlyZones().first_night());
+  set_report_zone(sandbox, NightlyZones(kTimerHour).first_night());
   sandbox.write("/etc/redlock-run/report",
                 "#!/bin/sh\n[ ! -e /srv/ran ] || exec echo retry >> /srv/ran\n"
                 "echo first > /srv/ran\nuntil [ -e /srv/go ]; do sleep 0.02; done\nexit 1\n",
@@ -275,7 +277,7 @@ const std::string kCleanupService = "app-cleanup.service";
 class CleanupTimer {
  public:
   CleanupTimer() {
-    set_zone(sandbox, kCleanupService, NightlyZones().first_morning());
+    set_zone(sandbox, kCleanupService, NightlyZones(kTimerHour).first_morning());
     for (const auto& [path, content] : files_in(blocks.units))
       sandbox.write("/usr/local" + path.substr(std::string("/usr").size()), content);
     write_files(sandbox, blocks.drop_in);
@@ -439,7 +441,7 @@ TEST_CASE("systemd timer: with retries, the units stay failed after the last att
   sandbox.write(
       path, replace_all(sandbox.read(path), "--connect-timeout 5m", "-E 75 --attempts 3 -w 2h") +
                 retries.substr(retries.find("Restart=")));
-  set_report_zone(sandbox, NightlyZones().first_night());
+  set_report_zone(sandbox, NightlyZones(kTimerHour).first_night());
   check_failed_after_retries(sandbox, kReportService);
 }
 

@@ -193,6 +193,32 @@ TEST_CASE("questions: a test with a prefix leaves the job's time unused, and is 
   CHECK(hosts.runner.difference(test) == "");
 }
 
+TEST_CASE("questions: making up for missed days ends the alarm only if all of them succeed") {
+  RedisServer server;
+  VirtualTime time(server);
+  const TempDir dir;
+  const std::string report = dir.write("report", "echo $1\n[ $1 != \"$BROKEN\" ]\n");
+  const std::string block =
+      code_block(kTroubleshootingPage, "How do I make up for several missed days?", "nightly");
+  const std::string line = replace_all(block, "/srv/report", "sh " + report);
+  const std::string script = dir.write("make-up", replace_all(line, "redlock-run", "\"$@\""));
+  const auto run = [&](const std::string& broken) {
+    return time.launch({}).under({"sh", script}).env("BROKEN", broken).run();
+  };
+
+  CHECK_EXIT(time.run({"--schedule", "30 2 * * *", "nightly", "true"}), exit_with(0));
+  time.advance_to(3 * VirtualTime::kDay + VirtualTime::kHour);
+  CHECK(time.history("nightly")["missed"][0]["count"] == 3);
+
+  CHECK_EXIT(run("2030-01-09"), exit_with(1));
+  CHECK(time.monitor() == exit_with(1));
+
+  CHECK(run("").out == "2030-01-08\n2030-01-09\n");
+  CHECK(time.monitor() == exit_with(0));
+  CHECK(time.history("nightly")["missed"][0]["count"] == 2);
+  CHECK(time.run({"--schedule", "30 2 * * *", "nightly", "echo", "latest"}).out == "latest\n");
+}
+
 TEST_CASE("questions: staging takes the run of production, unless it has its own prefix") {
   RedisServer server;
   const VirtualTime time(server);
