@@ -161,9 +161,10 @@ void OccurrenceChecks::on_run_end(const Host& host, const core::Verdict& verdict
 void OccurrenceChecks::check_exhausted(const Host& host, const Facts& facts) {
   ++world_.counts.exhausted;
   const Command& command = host.command();
-  // A fault can delay a cancellation, or kill a host before its job starts.
-  const std::size_t starts =
-      is_fault_free() ? facts.jobs.size() : views_.at(host.index).counted.size();
+  // A fault can delay a cancellation, or kill a host before its job starts, so the servers may
+  // report more starts than there were jobs.
+  const std::size_t reported = is_fault_free() ? 0 : views_.at(host.index).counted.size();
+  const std::size_t starts = std::max(facts.jobs.size(), reported);
   if (command.max_starts == 0 || starts < command.max_starts) {
     world_.checks.violate(Check::false_exhausted,
                           "there were only " + std::to_string(starts) + " starts");

@@ -178,4 +178,18 @@ expect c ends with 0
 )");
 }
 
+TEST_CASE("an occurrence stays exhausted if the attempt after a suspension gets no reply") {
+  CHECK_SCENARIO(R"(
+nodes 3   ttl 20s   hosts 2
+0s     a runs a job of 0.1s, failing, once for X, 1 attempt
+1s     nodes 1,2 restart empty
+25s    nodes 1,2,3 reply 0.6s late
+26s    b runs a job of 0.1s, once for X, 1 attempt, waiting 6s
+26.9s  b is suspended
+27s    b cannot send to nodes 1,2,3
+33s    b's runner resumes
+expect b ends with exhausted
+)");
+}
+
 }  // namespace redlock::sim
