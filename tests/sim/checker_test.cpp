@@ -228,6 +228,7 @@ TEST_CASE("the report checks detect failures that no host prints") {
       {Check::unreported, {.history_is_hidden = true}},
       {Check::unreported, {.notices_name_nobody = true}},
       {Check::false_paused, {.unavailable_reported_as = core::Ending::paused}},
+      {Check::silent_miss, {.unavailable_reported_as = core::Ending::held}},
   };
   for (const auto& [check, defects] : cases) {
     bool detected = false;

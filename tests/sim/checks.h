@@ -117,8 +117,9 @@ class Checks {
     /// When a server first and last refused the connection, or showed the same key again.
     TimePoint first_refused = TimePoint::never();
     TimePoint last_refused = TimePoint::past();
-    core::Attempt job_attempt;         ///< the attempt whose job has begun
-    std::vector<ServerState> servers;  ///< indexed by server
+    TimePoint last_held = TimePoint::past();  ///< when a server last reported a holder
+    core::Attempt job_attempt;                ///< the attempt whose job has begun
+    std::vector<ServerState> servers;         ///< indexed by server
     std::deque<TimePoint> idle_wakeups;
   };
   /// Runs that overlap in time, from the start of the first to the end of the last.

@@ -15,6 +15,8 @@ namespace {
 constexpr Duration kMaxRefusal = Duration::milliseconds(950);
 /// The part of the connect timeout needed to reconnect and reach a quorum.
 constexpr Duration kTimeToVote = Duration::seconds(3);
+/// How old a waiter's last report of a holder may be when it exits: 1 s, plus the time to exit.
+constexpr Duration kMaxHolderAge = Duration::milliseconds(1500);
 
 }  // namespace
 
@@ -45,6 +47,7 @@ void Checks::record_rejection(const Host& host, std::size_t server, const core::
   }
 
   if (!is_held) return;
+  run.last_held = world_.schedule.now();
   const std::string& holder = outcome.holder.id;
   if (!holder.starts_with("run(") || std::stoull(holder.substr(4)) < contest_.first_run) {
     contest_.lock_was_free = false;
@@ -57,7 +60,16 @@ void Checks::leave_contest(const Host& host, const core::Verdict& verdict) {
   // A run that is past --max-delay must not start the job. ReportChecks requires a report for that.
   const std::optional<Duration>& late_in = host.command().late_in;
   const bool is_late = late_in && host.began() + *late_in <= world_.schedule.now();
-  if (verdict.ending == core::Ending::held && !is_late && ++contest_.skipped == contest_.started) {
+
+  // A waiter whose last attempt gets no reply reports the holder that it has just seen. See
+  // "Liveness" in redlock-run-limits(7).
+  const bool has_link_fault = std::ranges::any_of(
+      host.links, [&host](const auto& link) { return link->last_fault() >= host.attempt_began(); });
+  const bool is_cut_off = host.command().wait > Duration() && has_link_fault &&
+                          world_.schedule.now() < state_of(host).last_held + kMaxHolderAge;
+
+  const bool is_skipped = verdict.ending == core::Ending::held && !is_late && !is_cut_off;
+  if (is_skipped && ++contest_.skipped == contest_.started) {
     violate(Check::silent_miss, "all contenders report a holder, and none has run the job");
   }
   if (verdict.ending == core::Ending::unavailable) check_missed_run(host);

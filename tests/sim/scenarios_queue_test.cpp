@@ -141,4 +141,19 @@ expect b's job begins by 6s
 }
 
 }  // namespace
+TEST_CASE("a waiter that is cut off just before its timeout reports the last holder") {
+  // b gets its key too late and hands it over to a, which cannot use the reservation.
+  CHECK_SCENARIO(R"(
+nodes 1   ttl 3s   hosts 2
+0s     node 1 replies 1.3s late
+0s     b runs a job of 1s, without waiting
+0.1s   node 1 replies 0s late
+0.8s   a runs a job of 1s, waiting 0.8s
+1.25s  a cannot send to node 1
+expect a ends with held
+expect b ends with held
+expect 0 jobs
+)");
+}
+
 }  // namespace redlock::sim
