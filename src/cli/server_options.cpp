@@ -120,13 +120,28 @@ std::string password_from_file(const OptionValue& path) {
   return std::move(password).value();
 }
 
+/// Between --password-file and --password-command, the origin with the higher precedence wins.
+redis::PasswordSource password_source(const Settings& settings) {
+  // An empty value only cancels its own option, so it must not override the other one.
+  const auto origin_of = [](const OptionValue& value) {
+    return value.text.empty() ? Origin::none : value.origin;
+  };
+  const Origin file = origin_of(settings.password_file);
+  const Origin command = origin_of(settings.password_command);
+  if (file == command && file != Origin::none)
+    fail("--password-file and --password-command are mutually exclusive");
+
+  redis::PasswordSource source;
+  if (file > command) source.file = settings.password_file.text;
+  if (command > file) source.command = settings.password_command.text;
+  if (source.exists()) source.directory = current_directory();
+  return source;
+}
+
 /// The password for URLs without one. A password command is not run until a connection needs it.
 std::optional<std::string> default_password(const Settings& settings, config::GetEnv get_env) {
   const redis::PasswordSource& source = settings.servers.password;
-  if (!source.command.empty()) {
-    if (!source.file.empty()) fail("--password-file and --password-command are mutually exclusive");
-    return std::nullopt;
-  }
+  if (!source.command.empty()) return std::nullopt;
   if (!source.file.empty()) return password_from_file(settings.password_file);
   if (auto password = password_from_variable(get_env("REDLOCK_RUN_PASSWORD"))) return password;
   return password_from_variable(get_env("REDISCLI_AUTH"));
@@ -177,8 +192,7 @@ void reject_empty_servers(const OptionValue& value) {
 void resolve_servers(Settings& settings, config::GetEnv get_env) {
   redis::ServerConfig& servers = settings.servers;
   servers.is_default = settings.urls.empty();
-  servers.password.file = settings.password_file.text;
-  if (servers.password.exists()) servers.password.directory = current_directory();
+  servers.password = password_source(settings);
 
   const std::optional<std::string> password = default_password(settings, get_env);
   for (const OptionValue& value : split_urls(settings.urls, get_env)) {

@@ -42,6 +42,7 @@ struct Settings : config::Config {
   std::vector<OptionValue> urls;
   std::string user;
   OptionValue password_file;
+  OptionValue password_command;
   OptionValue sentinel_password_file;
   std::string tls_source;  ///< an option on the command line that requires a TLS server
   std::vector<OptionValue> tls_paths;

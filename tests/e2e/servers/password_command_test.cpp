@@ -1,4 +1,4 @@
-// Password commands that are slow, and passwords that expire.
+// Password commands that are slow or combined with a password file, and passwords that expire.
 #include <doctest/doctest.h>
 
 #include <atomic>
@@ -11,6 +11,53 @@
 
 namespace redlock::test {
 namespace {
+
+TEST_CASE("between a password file and a password command, the higher precedence wins") {
+  enum Source { config_file, environment, command_line };
+  RedisServer server({.password = "right"});
+  const TempDir dir;
+
+  const auto run_with = [&](Source file_source, Source command_source) {
+    const std::string file =
+        dir.write("password", file_source > command_source ? "right" : "wrong");
+    const std::string command = command_source > file_source ? "echo right" : "echo wrong";
+
+    std::string config = "redis = redis://127.0.0.1:" + std::to_string(server.port()) + "\n";
+    if (file_source == config_file) config += "password-file = " + file + "\n";
+    if (command_source == config_file) config += "password-command = " + command + "\n";
+
+    Launch job = redlock({"--config", dir.write("config", config)});
+    if (file_source == environment) job.env("REDLOCK_RUN_PASSWORD_FILE", file);
+    if (command_source == environment) job.env("REDLOCK_RUN_PASSWORD_COMMAND", command);
+    if (file_source == command_line) job.args({"--password-file", file});
+    if (command_source == command_line) job.args({"--password-command", command});
+    return job.args({"job", "true"}).run();
+  };
+
+  for (const Source file : {config_file, environment, command_line}) {
+    for (const Source command : {config_file, environment, command_line}) {
+      CAPTURE(file);
+      CAPTURE(command);
+      CHECK_EXIT(run_with(file, command), exit_with(file == command ? 64 : 0));
+    }
+  }
+}
+
+TEST_CASE("an empty password file or password command does not override the other") {
+  RedisServer server({.password = "pw"});
+  const TempDir dir;
+  const auto with_empty = [&server](const char* option) {
+    return redlock(
+        {"-r", "redis://127.0.0.1:" + std::to_string(server.port()), option, "", "job", "true"});
+  };
+
+  CHECK_EXIT(with_empty("--password-file").env("REDLOCK_RUN_PASSWORD_COMMAND", "echo pw").run(),
+             exit_with(0));
+  CHECK_EXIT(with_empty("--password-command")
+                 .env("REDLOCK_RUN_PASSWORD_FILE", dir.write("pw", "pw"))
+                 .run(),
+             exit_with(0));
+}
 
 TEST_CASE("a password command may take longer than the TTL, and runs once for all servers") {
   Quorum quorum(3, [](std::size_t) { return RedisServer::Options{.password = "pw"}; });
