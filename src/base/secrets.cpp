@@ -185,6 +185,9 @@ bool resembles_encoded_key(std::string_view text) {
   return std::ranges::any_of(split_words(text, "/-_ "), [directory](std::string_view word) {
     if (word.size() < kMinWordSize || std::ranges::none_of(word, is_digit)) return false;
 
+    // In redis://PASSWORD@host/0, the word before the last '/' is not a directory.
+    if (has_any_of(word, "@")) return true;
+
     // A hash can name a directory. Only base64 also has a '/', but that mixes upper and lower case.
     const bool is_in_directory = word.data() < directory.data() + directory.size();
     return !is_in_directory || (word != ascii_lower(word) && word != ascii_upper(word));

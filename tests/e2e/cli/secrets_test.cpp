@@ -108,6 +108,18 @@ TEST_CASE("the content of a file in place of its path is reported, and not shown
     CHECK_EXIT(run_without_leak(site.launch({option, kSecret, "job", "true"})), exit_with(78));
 }
 
+TEST_CASE("a URL with only a hexadecimal password in place of a path is not shown") {
+  const std::string password = "3f786850e387550fdab836ed7e6dc881";
+  RedisServer server;
+
+  for (const char* option : {"--config", "--password-file"}) {
+    const ProcessResult result =
+        redlock(server, {option, "redis://" + password + "@host/0", "job", "true"}).run();
+    CHECK_EXIT(result, exit_with(78));
+    CHECK_MESSAGE(!contains(result.out + result.err, password), result.err);
+  }
+}
+
 TEST_CASE("an ordinary wrong path is shown, and an unusual name of an existing file works") {
   const Site site;
   for (const char* option : {"--key", "--cert", "--cacert", "--config", "--password-file"}) {

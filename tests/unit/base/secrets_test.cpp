@@ -98,7 +98,7 @@ TEST_CASE("a key or a JSON object resembles the content of a file") {
   for (const char* content :
        {"3f786850e387550fdab836ed7e6dc881", "user/3f786850e387550fdab836ed7e6dc881",
         "MHcCAQEEzQ7xzQ7xzQ7xzQ7x/abc", R"({"key":"a"})", R"({"key":"a}/b"})", "{{key:a}}", "{abc",
-        "{SHA}abc/d"})
+        "{SHA}abc/d", "redis://3f786850e387550fdab836ed7e6dc881@host/0"})
     CHECK_MESSAGE(resembles_file_content(content), content);
 }
 
