@@ -83,6 +83,16 @@ std::string code_block(const std::string& page, const std::string& heading,
                     "code blocks of " + place_name(page, heading));
 }
 
+std::string code_span(const std::string& page, const std::string& heading,
+                      const std::string& text) {
+  std::set<std::string> spans;
+  for (const MarkdownSection& section : markdown_sections(source_text(page))) {
+    if (heading != kWholePage && section.heading != heading) continue;
+    for (const std::string& span : section.code_spans()) spans.insert(span);
+  }
+  return only_match(spans, text, "code spans of " + place_name(page, heading));
+}
+
 std::string conversion(const std::string& heading, const std::string& text) {
   return code_block(kConvertPage, heading, text);
 }

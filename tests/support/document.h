@@ -43,6 +43,8 @@ std::string readme_block(const std::string& text);
 /// Like code_block(), but selects among the transcripts; see support/transcript.h.
 std::string transcript(const std::string& page, const std::string& heading,
                        const std::string& text);
+/// Like code_block(), but selects among the code spans of the prose and the tables.
+std::string code_span(const std::string& page, const std::string& heading, const std::string& text);
 
 /// All candidates of code_block() and of transcript(), for a test that covers each of them. Both
 /// fail the test if `page` has no such heading.

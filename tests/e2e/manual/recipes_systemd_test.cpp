@@ -159,6 +159,43 @@ TEST_CASE("systemd timer: three hosts run each night's job once, despite catch-u
   CHECK(sandbox.ran() == one_run + one_run);
 }
 
+TEST_CASE("systemd timer: a pause keeps the move to a later hour from repeating the day's work") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("systemctl", "systemd"));
+  Sandbox sandbox("root");
+  install_report(sandbox, "#!/bin/sh\necho report >> /srv/ran\n");
+  sandbox.write(drop_in_path(kReportTimer, "z-exact"), "[Timer]\nAccuracySec=1ms\n");
+  sandbox.write(drop_in_path(kReportService, "results"),
+                "[Service]\nExecStopPost=sh -c 'printenv SERVICE_RESULT >> /srv/results'\n");
+  const std::time_t hour = std::time(nullptr) / 3600;
+  const auto schedule_hours_ago = [&](int hours) {
+    const std::string time = std::to_string((hour - hours) % 24) + ":00 UTC";
+    write_files(sandbox, replace_all(for_user_of(sandbox, TimerRecipe().drop_ins), "04:30", time));
+  };
+  const auto follow_guide = [&sandbox](const char* option) {
+    const std::string command = code_span(kGuidePage, "Change a schedule", option);
+    CHECK_EXIT(sandbox.shell(replace_all(command, "nightly", "report")).run(), exit_with(0));
+  };
+
+  // The timer last triggered between the old time and the new one.
+  schedule_hours_ago(4);
+  const SystemdHost host(sandbox);
+  simulate_downtime(host, kReportTimer);
+  CHECK_EXIT(host.shell("touch -d '3 hours ago' /var/lib/systemd/timers/stamp-*").run(),
+             exit_with(0));
+  CHECK_EXIT(host.shell(TimerRecipe().enable).run(), exit_with(0));
+  host.systemctl("start " + kReportService);
+
+  follow_guide("--pause");
+  schedule_hours_ago(1);
+  host.systemctl("daemon-reload");
+  wait_for_report_results(sandbox, 2);
+  follow_guide("--resume");
+
+  CHECK(sandbox.ran() == "report\n");
+  CHECK_EXIT(sandbox.shell("redlock-run --history --overdue 15m").run(), exit_with(0));
+}
+
 TEST_CASE("systemd timer: after a failure, starting the unit runs nothing, but the retry does") {
   SKIP_UNLESS(is_privileged());
   SKIP_UNLESS(has_program("systemctl", "systemd"));
