@@ -243,5 +243,21 @@ TEST_CASE("questions: the monitor misses a job that succeeds only every third ti
   }
 }
 
+TEST_CASE("troubleshooting: a password command passes the password to a nested run") {
+  SKIP_UNLESS(is_privileged());
+  const Sandbox sandbox(kGroupMember);
+  sandbox.write("/etc/redlock-run.conf", "redis = redis://lock-server\n");
+  const std::string job = "redlock-run -q outer redlock-run -q inner echo ran";
+  CHECK_EXIT(sandbox.shell(job).env("REDLOCK_RUN_PASSWORD", sandbox.password()).run(),
+             exit_with(77));
+
+  const std::string setting = code_span(kTroubleshootingPage, kWholePage, "_PASSWORD_COMMAND");
+  const ProcessResult result = sandbox.shell("export " + setting + "; " + job)
+                                   .env("LOCK_PASSWORD", sandbox.password())
+                                   .run();
+  CHECK_EXIT(result, exit_with(0));
+  CHECK(result.out + result.err == "ran\n");
+}
+
 }  // namespace
 }  // namespace redlock::test
