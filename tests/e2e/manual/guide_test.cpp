@@ -13,6 +13,7 @@
 #include "e2e/virtual_time.h"
 #include "support/document.h"
 #include "support/lock_run.h"
+#include "support/markdown.h"
 #include "support/phrases.h"
 #include "support/requirements.h"
 #include "support/sandbox.h"
@@ -160,6 +161,40 @@ TEST_CASE("guide: a freeze lists the running job, and only a job with -w runs af
   CHECK(sandbox.ran() == "delayed: report\n");
 }
 
+TEST_CASE("guide: a job with a space in its name is listed only while it is running") {
+  SKIP_UNLESS(is_privileged());
+  const Sandbox sandbox(kGroupMember);
+  run_procedure(sandbox, "redlock-run --pause inf 'Daily report'");
+  run_procedure(sandbox, "redlock-run --once-per 1h 'Hourly report' true");
+
+  for (const std::string& list :
+       {FreezeSteps().list, code_block(kServersPage, "Move to other servers", "--list")}) {
+    const std::string out =
+        sandbox.launch({"redlock-run", "--ttl", "5m", "Mark as done", "-c", list}).run().out;
+    CHECK_MESSAGE(contains(out, "Mark as done"), out);
+    CHECK_MESSAGE(!contains(out, " report "), out);
+  }
+}
+
+TEST_CASE("guide: during a freeze, a job is acknowledged and resumed only by name") {
+  SKIP_UNLESS(is_privileged());
+  TranscriptHosts hosts;
+  const FreezeSteps freeze;
+  const std::string monitor = "redlock-run -q --history --overdue 15m";
+  hosts.runner.run("web1", "redlock-run --schedule '30 2 * * *' nightly false", 1);
+  hosts.time.advance_to(VirtualTime::kHour);
+  hosts.runner.run("web1", freeze.pause);
+  hosts.runner.run("web1", monitor, 1);
+
+  hosts.runner.run("web1", replace_all(guide("Acknowledge an alarm", "--pause"), "1s", "30m"));
+  hosts.runner.run("web1", monitor);
+
+  hosts.runner.run("web1", freeze.resume);
+  hosts.runner.run("web1", "redlock-run nightly true", 75);
+  hosts.runner.run("web1", "redlock-run --resume nightly && " + monitor);
+  hosts.runner.run("web1", "redlock-run nightly true");
+}
+
 TEST_CASE("guide: repeating the commands of a freeze extends it") {
   SKIP_UNLESS(is_privileged());
   TranscriptHosts hosts;
@@ -217,6 +252,25 @@ TEST_CASE("guide: a hung job is stopped from another host, and no run starts in 
   run_procedure(sandbox, guide("Stop a hung job", "--break nightly"));
   CHECK_EXIT(sandbox.shell("redlock-run nightly true").run(), exit_with(75));
   CHECK_EXIT(hung.wait(), exit_with(122));
+}
+
+TEST_CASE("README: a hung job is stopped without a terminal, and its pause is kept") {
+  SKIP_UNLESS(is_privileged());
+  Sandbox sandbox(kGroupMember);
+  Run hung = start_nightly(sandbox, "--ttl 5m");
+  const std::string pid = std::to_string(hung.pid());
+  run_procedure(sandbox, "redlock-run --pause inf '*'");
+
+  const MarkdownSection row{.prose = line_in(source_text(kReadme), "[hung job]")};
+  std::string out;
+  for (const std::string& command : row.code_spans())
+    out += sandbox.shell(replace_all(command, "PID", pid)).run().out;
+  CHECK(contains(out, "pid " + pid));
+  CHECK_EXIT(hung.wait(), killed_by(SIGTERM));
+
+  const auto job =
+      nlohmann::json::parse(sandbox.shell("redlock-run --json --status nightly").run().out);
+  CHECK(job.at("pause").at("until").is_null());
 }
 
 TEST_CASE("guide: a changed schedule causes a false alarm only if it postpones the next run") {
@@ -309,12 +363,39 @@ TEST_CASE("guide: jobs run at every step of a password rotation") {
   const Launch job_with_old_password =
       Launch(job).env("REDLOCK_RUN_REDIS", "redis://:" + sandbox.password() + "@lock-server");
   CHECK_EXIT(job.run(), exit_with(0));
-  for (const char* step : {"default >", "sed -i", "resetpass"}) {
+  for (const char* step : {"SETUSER default\n", "sed -i", "resetpass"}) {
     CHECK_EXIT(job_with_old_password.run(), exit_with(0));
     run_procedure(sandbox, code_block(kServersPage, "Rotate a password", step));
     CHECK_EXIT(job.run(), exit_with(0));
   }
   CHECK_EXIT(job_with_old_password.run(), exit_with(77));
+}
+
+TEST_CASE("guide: the commands that set a password accept a quote and a space, and report errors") {
+  SKIP_UNLESS(is_privileged());
+  Sandbox sandbox("root");
+  const std::string password = "a \"b";
+  const auto command = [&](const std::string& heading, const std::string& text) {
+    std::string line = line_in(code_block(kServersPage, heading, text), "| redis-cli");
+    for (const char* example : {"a-new-password", "a-long-password"})
+      line = replace_all(line, example, password);
+    return sandbox.shell(line).env("server", "lock-server").env("REDISCLI_AUTH", password);
+  };
+  const Launch add = command("Rotate a password", "SETUSER default\n");
+  const Launch reset = command("Rotate a password", "resetpass");
+  const Launch replicate = command("Move to other servers", "masterauth");
+
+  // The server does not have the new password yet, so it refuses the login.
+  for (const Launch& step : {add, reset, replicate}) CHECK_EXIT(step.run(), exit_with(1));
+
+  CHECK_EXIT(Launch(add).env("REDISCLI_AUTH", sandbox.password()).run(), exit_with(0));
+  CHECK_EXIT(reset.run(), exit_with(0));
+  CHECK_EXIT(replicate.run(), exit_with(0));
+  CHECK(sandbox.shell("redis-cli CONFIG GET masterauth").env("REDISCLI_AUTH", password).run().out ==
+        "masterauth\n" + password + "\n");
+
+  sandbox.server().kill9();
+  for (const Launch& step : {add, reset, replicate}) CHECK_EXIT(step.run(), exit_with(1));
 }
 
 }  // namespace
