@@ -329,6 +329,21 @@ TEST_CASE("redlock-run(1) lists the exit statuses that --help lists") {
   CHECK(seen >= 11);
 }
 
+/// Reads the names from the source, because some members appear only after rare failures.
+TEST_CASE("redlock-run(1) names every JSON member") {
+  const std::string documented = section_of(kReferencePage, "JSON output").prose +
+                                 section_of(kReferencePage, "Result file").prose;
+  Launch search({"grep", "-rhoE", R"(\.(text|number|flag|json)\("[a-z_]+",)", "src"});
+  const std::vector<std::string> calls = lines_of(search.cwd(RR_SOURCE_DIR).run().out);
+
+  CHECK(calls.size() > 100);
+  for (const std::string& call : calls) {
+    const std::size_t begin = call.find('"') + 1;
+    const std::string member = call.substr(begin, call.rfind('"') - begin);
+    CHECK_MESSAGE(contains(documented, "`" + member + "`"), "not documented: " << member);
+  }
+}
+
 /// The tests compare a message with the real output, so this links the manual to the program: a
 /// message cannot be reworded or removed without a change to both.
 TEST_CASE("every message that the manual explains is expected by a test") {
