@@ -77,6 +77,7 @@ class Server {
     CHECK_EXIT(job().run(), exit_with(0));
   }
 
+  std::string port() const { return std::to_string(port_.number()); }
   bool has_file() const { return set_up_ != SetUp::command_line; }
   std::string file() const { return dir_.file("redis.conf"); }
   std::string url(const std::string& userinfo) const {
@@ -139,7 +140,6 @@ class Server {
   std::string password;
 
  private:
-  std::string port() const { return std::to_string(port_.number()); }
   Launch job() const { return redlock({"-r", url(), "--once-for", "1", "first", "true"}); }
 
   void start() {
@@ -282,10 +282,12 @@ TEST_CASE("the manual's users survive a restart") {
   CHECK_EXIT(run_as_cron("other"), exit_with(77));
 }
 
-/// Enters the step of "Rotate a password" that contains `text`, and saves the user.
+/// Runs the step of "Rotate a password" that contains `text`, and saves the user.
 void follow_rotation(Server& server, const std::string& text) {
-  const std::string line = value_in(code_block(kServersPage, "Rotate a password", text), "echo '");
-  server.enter(line.substr(0, line.find('\'')));
+  const std::string block = code_block(kServersPage, "Rotate a password", text);
+  const std::string script = replace_all(block, "-h lock-server", "-p " + server.port());
+  CHECK_EXIT(Launch({"sh", "-ec", script}).run(), exit_with(0));
+
   server.password = "a-new-password";
   server.save_user("default");
 }
@@ -294,7 +296,7 @@ TEST_CASE("the manual's password rotation removes the old password, despite a re
   Server server(each_set_up(), "a-long-password", {"appendonly yes"});
   const Launch old_job = redlock({"-r", server.url(), "job", "true"});
 
-  follow_rotation(server, "default >");
+  follow_rotation(server, "SETUSER default\n");
   // With this setting, CONFIG SET requirepass would have no effect after the restart.
   server.save("requirepass a-new-password");
   server.restart();
