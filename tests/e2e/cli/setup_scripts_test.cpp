@@ -120,5 +120,33 @@ TEST_CASE("scripts/setup points to the Containerfile if apt cannot provide the p
   check_fails("VERSION_CODENAME=trixie\n", "apt-get install failed");
 }
 
+TEST_CASE("scripts/deps/servers omits the servers of a release that the mirror lacks") {
+  const TempDir dir;
+  std::filesystem::create_directories(dir.file("scripts/deps"));
+  std::filesystem::copy(RR_SOURCE_DIR "/scripts/deps/servers", dir.file("scripts/deps"));
+  dir.write("scripts/deps/apt-suite", R"(
+    debian_mirror() { echo mirror; }
+    apt_suite() { [[ $3 != "$ARCHIVED" ]] || { echo 'no Release file'; return 100; }; }
+    apt-get() { :; }
+    dpkg-deb() { echo '#!/bin/sh' > "$3/ld-linux.so" && chmod +x "$3/ld-linux.so"; }
+  )");
+  Launch script({dir.file("scripts/deps/servers")});
+  const std::string servers = dir.file("build/deps/servers/");
+
+  const ProcessResult partial = script.env("ARCHIVED", "bookworm").run();
+  CHECK_EXIT(partial, exit_with(0));
+  CHECK(contains(partial.err, "no Release file\nscripts/deps/servers: omitting redis-7: "));
+  CHECK(!exists(servers + "redis-7"));
+  CHECK(exists(servers + "redis-8"));
+  CHECK(exists(servers + "valkey-8"));
+
+  // The next call downloads only what is missing.
+  const ProcessResult rest = script.env("ARCHIVED", "trixie").run();
+  CHECK_EXIT(rest, exit_with(0));
+  CHECK(rest.err == "scripts/deps/servers: unpacking redis-7 for the tests\n");
+  CHECK(exists(servers + "redis-7"));
+  CHECK(script.run().err == "");
+}
+
 }  // namespace
 }  // namespace redlock::test

@@ -11,15 +11,22 @@
 namespace redlock::test {
 namespace {
 
-TEST_CASE("the tests redis-7.*, redis-8.* and valkey-8.* use those server versions") {
-  const std::string directory = RR_SOURCE_DIR "/build/deps/servers/";
-  SKIP_UNLESS((Requirement{exists(directory + "complete"), "servers from other Debian releases"}));
-  const auto version = [&](const char* name) {
-    return Launch({directory + name, "--version"}).run().out;
-  };
-  CHECK(version("redis-7").starts_with("Redis server v=7."));
-  CHECK(version("redis-8").starts_with("Redis server v=8."));
-  CHECK(version("valkey-8").starts_with("Valkey server v=8."));
+void check_server_version(const std::string& name, const std::string& version) {
+  const std::string program = RR_SOURCE_DIR "/build/deps/servers/" + name;
+  SKIP_UNLESS((Requirement{exists(program), "servers from other Debian releases"}));
+  CHECK(Launch({program, "--version"}).run().out.starts_with(version));
+}
+
+TEST_CASE("the tests redis-7.* use Redis 7") {
+  check_server_version("redis-7", "Redis server v=7.");
+}
+
+TEST_CASE("the tests redis-8.* use Redis 8") {
+  check_server_version("redis-8", "Redis server v=8.");
+}
+
+TEST_CASE("the tests valkey-8.* use Valkey 8") {
+  check_server_version("valkey-8", "Valkey server v=8.");
 }
 
 }  // namespace
