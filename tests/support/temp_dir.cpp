@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <cerrno>
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
@@ -27,9 +28,12 @@ TempDir::~TempDir() {
 
 std::string TempDir::write(const std::string& name, const std::string& content, int mode) const {
   const std::string path = file(name);
-  std::ofstream(path, std::ios::binary) << content;
-  if (::chmod(path.c_str(), static_cast<mode_t>(mode)) != 0) {
-    throw std::runtime_error("chmod " + path + " failed");
+
+  // The path is used only once, because a job that waits for the file may delete it immediately.
+  const UniqueFd out(::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, mode));
+  if (!out || ::fchmod(out.get(), static_cast<mode_t>(mode)) != 0 ||
+      ::write(out.get(), content.data(), content.size()) != std::ssize(content)) {
+    throw std::system_error(errno, std::generic_category(), "cannot write " + path);
   }
   return path;
 }
