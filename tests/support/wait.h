@@ -11,6 +11,8 @@ using std::chrono::milliseconds;
 
 /// Long enough for a heavily loaded machine.
 constexpr milliseconds kWaitTimeout{20'000};
+/// For a program that needs seconds of CPU time, of which the parallel tests leave it only a share.
+constexpr milliseconds kComputeTimeout{300'000};
 
 /// A reference to a callable that returns bool, for use as a parameter. It replaces std::function,
 /// which generates a dozen functions for each of the tests' many lambdas.

@@ -88,8 +88,9 @@ struct MonitoringHost {
     }
     sandbox.write("/srv/test.yml", test.str());
     // As root, because the source directory may be inaccessible to other users.
-    const ProcessResult result =
-        Launch({"promtool", "test", "rules", "test.yml"}).under(sandbox.command_prefix()).run();
+    const ProcessResult result = Launch({"promtool", "test", "rules", "test.yml"})
+                                     .under(sandbox.command_prefix())
+                                     .run(kComputeTimeout);
     INFO(test.str(), result.out);
     CHECK_EXIT(result, exit_with(0));
   }
@@ -147,7 +148,7 @@ TEST_CASE("monitoring: Prometheus reports a run that exceeds the limit in the re
     test += hours == 3 ? "{value: 1}]\n" : "]\n";
 
     const ProcessResult result =
-        Launch({"promtool", "test", "rules", dir.write("test.yml", test)}).run();
+        Launch({"promtool", "test", "rules", dir.write("test.yml", test)}).run(kComputeTimeout);
     INFO(test, result.out);
     CHECK_EXIT(result, exit_with(0));
   }

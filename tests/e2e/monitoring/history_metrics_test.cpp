@@ -337,7 +337,7 @@ TEST_CASE("the alert rules pass the cases in alert_rules.yml") {
   SKIP_UNLESS(has_program("promtool", "prometheus"));
   const ProcessResult result =
       Launch({"promtool", "test", "rules", RR_SOURCE_DIR "/tests/e2e/monitoring/alert_rules.yml"})
-          .run();
+          .run(kComputeTimeout);
   INFO(result.out);
   CHECK_EXIT(result, exit_with(0));
 }
