@@ -27,12 +27,15 @@ class OnceJob {
   explicit OnceJob(const RedisServer& server) : servers_{"-r", server.url()} {}
   OnceJob(const OnceJob&) = delete;
   OnceJob& operator=(const OnceJob&) = delete;
-  ~OnceJob() { forbid_retry_if_repeated(starts(), ';'); }
+  ~OnceJob() {
+    (void)starts();  // reports a repeat, even if the test has failed before its own check
+    if (exists(dir_.file("overlap"))) forbid_retry_if_concurrent(2);
+  }
 
   /// A run of the lock "job" whose COMMAND logs its occurrence and then executes `script`.
   Launch launch(const Args& options, const std::string& script = "true") const {
-    const std::string log = R"(printf '%s;' "$REDLOCK_OCCURRENCE" >>"$0/starts"; )";
-    return redlock(servers_).args(options).args({"job", "sh", "-c", log + script, dir_.path()});
+    return redlock(servers_).args(options).args(
+        {"job", "sh", "-c", kLogStart + script, dir_.path()});
   }
   ProcessResult run(const std::string& id, const std::string& script = "true") const {
     return launch({"--once-for", id}, script).run();
@@ -50,10 +53,23 @@ class OnceJob {
   }
   void finish() const { touch(dir_.file("go")); }
 
-  /// The occurrence of each start of COMMAND, followed by a semicolon.
-  std::string starts() const { return read_file(dir_.file("starts")); }
+  /// The occurrence of each start of COMMAND, followed by a semicolon. Calls forbid_retry() if more
+  /// of them are repeats than allow_repeats() has declared.
+  std::string starts() const {
+    std::string log = read_file(dir_.file("starts"));
+    forbid_retry_if_repeated(log, ';');
+    return log;
+  }
 
  private:
+  /// The kernel releases the file lock when the job has ended, even after SIGKILL, so a conflict
+  /// shows that two jobs have the same slot.
+  static constexpr const char* kLogStart = R"(
+    exec 9>"$0/slot$REDLOCK_SLOT"
+    flock -n 9 || : >"$0/overlap"
+    printf '%s;' "$REDLOCK_OCCURRENCE" >>"$0/starts"
+  )";
+
   const Args servers_;
   const TempDir dir_;
 };

@@ -75,7 +75,8 @@ JobLog read_log(const std::string& path) {
     }
   }
   // Done here, so that it also applies if the test fails before it checks the log.
-  if (!overlap(log).empty() || entries(log).size() < count(log, "enter")) forbid_retry();
+  forbid_retry_if_concurrent(max_concurrent_runs(log));
+  if (count(log, "enter") > entries(log).size() + retry_conditions.allowed_repeats) forbid_retry();
   return log;
 }
 

@@ -27,7 +27,7 @@ void append_job_record(const char* path, const char* what, const char* run);
 using JobLog = std::vector<JobRecord>;
 
 /// All complete lines, in file order. A missing file is an empty log. Calls forbid_retry() if two
-/// runs overlap or one has entered twice.
+/// runs overlap or one has entered twice, unless the test case allows that.
 JobLog read_log(const std::string& path);
 
 /// The number of `what` records of `run`, or of all runs if `run` is empty.

@@ -67,6 +67,14 @@ milliseconds to_milliseconds(const timeval& t) {
   return milliseconds(std::int64_t{t.tv_sec} * 1'000 + t.tv_usec / 1'000);
 }
 
+/// True if a guard that this test has started still has a process of its job.
+bool is_any_job_running() {
+  return std::ranges::any_of(descendants_of(::getpid()), [](pid_t pid) {
+    const auto stat = process_stat(pid);
+    return stat && stat->name == "redlock-guard" && !children_of(pid).empty();
+  });
+}
+
 }  // namespace
 
 std::string exit_with(int code) {
@@ -78,10 +86,17 @@ std::string killed_by(int signal) {
 
 void check_exit_at(const char* file, int line, const ProcessResult& result,
                    const std::string& expected) {
-  if (expected == exit_with(75) && result.termination == exit_with(0)) forbid_retry();
+  // The status alone shows no overlap: a stalled holder may have stopped its job in time.
+  const bool was_admitted = expected == exit_with(75) && result.termination == exit_with(0);
+  if (was_admitted && is_any_job_running()) forbid_retry();
 
   INFO("CHECK_EXIT at ", std::string(file), ":", line, "; stderr: ", result.err);
   CHECK(result.termination == expected);
+}
+
+void check_refused_at(const char* file, int line, const ProcessResult& result) {
+  if (result.termination == exit_with(0)) forbid_retry();
+  check_exit_at(file, line, result, exit_with(75));
 }
 
 struct Run::State {

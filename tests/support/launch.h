@@ -33,9 +33,11 @@ std::string exit_with(int code);
 std::string killed_by(int signal);
 
 /// Implements CHECK_EXIT, whose many uses compile much faster as calls of a function. Calls
-/// forbid_retry() if a run succeeded although the lock should have been refused (status 75).
+/// forbid_retry() if a run succeeded instead of exiting with 75, and another job is running.
 void check_exit_at(const char* file, int line, const ProcessResult& result,
                    const std::string& expected);
+/// Implements CHECK_REFUSED.
+void check_refused_at(const char* file, int line, const ProcessResult& result);
 
 /// A started program. The caller of Launch::start() owns it.
 class Run {
@@ -132,3 +134,8 @@ std::string drain(int fd);
 /// Checks a process's exit status or signal, and shows its stderr on a mismatch.
 #define CHECK_EXIT(result, expected) \
   ::redlock::test::check_exit_at(__FILE__, __LINE__, (result), (expected))
+
+/// Checks for status 75, and calls forbid_retry() if the run succeeded. Use it if no job is
+/// running, but stored data that outlasts the test excludes the run, such as another client's key
+/// or a cooldown.
+#define CHECK_REFUSED(result) ::redlock::test::check_refused_at(__FILE__, __LINE__, (result))

@@ -36,7 +36,7 @@ void QuorumJob::wait_for_renewal_rounds(std::size_t from, std::size_t to, int ro
   for (int round = 0; round < rounds; ++round) {
     quorum.each(from, to, [](RedisServer& server) { server.reset_counters(); });
     quorum.each(from, to, [](RedisServer& server) {
-      CHECK(wait_until([&server] { return server.script_calls() > 0; }));
+      REQUIRE(wait_until([&server] { return server.script_calls() > 0; }));
     });
   }
 }

@@ -2,7 +2,7 @@
 //
 // If a test case depends on timing, its failure under CPU starvation is inconclusive. The case is
 // then retried up to twice, with the same seed and with no other tests running. Every other failure
-// is final, and so is one that follows an overlap or a repeat: see support/retry.h.
+// is final, and so is one that follows an unintended overlap or repeat: see support/retry.h.
 //
 // A test case that ends without having evaluated an assertion fails, because it cannot detect a
 // bug.
@@ -62,15 +62,22 @@ struct FailureClassifier : FailureRecorder {
     test_ = &test;
     retry_conditions.depends_on_timing = false;
     retry_conditions.forbidden = false;
+    reset_allowances();
     (void)monitor_.take_max_delay();
     (void)take_child_delays();
   }
+  /// Each subcase runs the case from its start.
+  void test_case_reenter(const doctest::TestCaseData&) override { reset_allowances(); }
   void test_case_end(const doctest::CurrentTestCaseStats& result) override {
     const std::chrono::milliseconds waited =
         std::max(monitor_.take_max_delay(), take_child_delays());
     if (result.testCaseSuccess && result.numAssertsCurrentTest == 0) {
       std::cout << "ERROR: this test has checked nothing: " << test_->m_name << std::endl;
       has_final_failure = true;
+    }
+    if (retry_conditions.forbidden) {
+      std::cout << "No retry is allowed after an overlap or a repeat: " << test_->m_file << ": "
+                << test_->m_name << std::endl;
     }
     if (result.testCaseSuccess) return;
     if (waited < kMaxIdleDelay || !retry_conditions.depends_on_timing ||
@@ -82,6 +89,11 @@ struct FailureClassifier : FailureRecorder {
   }
 
  private:
+  static void reset_allowances() {
+    allow_repeats(0);
+    allow_concurrent_jobs(1);
+  }
+
   SchedulingMonitor monitor_;
   const doctest::TestCaseData* test_ = nullptr;
 };

@@ -115,7 +115,9 @@ void Sandbox::start() {
   server_ = std::make_unique<RedisServer>(server_at("127.0.0.1"));
 }
 
-Sandbox::~Sandbox() = default;
+Sandbox::~Sandbox() {
+  (void)ran();  // reports a repeat, even if the test has failed before its own check
+}
 
 RedisServer::Options Sandbox::server_at(const std::string& address) const {
   RedisServer::Options options;

@@ -53,7 +53,7 @@ class Sandbox {
   /// Installs a stub program that only logs its invocation; see ran().
   void install_stub(const std::string& path) const;
   /// One line per stub invocation: "LOCK_NAME: PROGRAM [ARGUMENT]...". Calls forbid_retry() if
-  /// a line is repeated.
+  /// more lines are repeated than allow_repeats() has declared.
   std::string ran() const;
   /// All input passed to sendmail, without soft line breaks.
   std::string mail() const;

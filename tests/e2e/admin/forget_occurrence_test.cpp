@@ -66,12 +66,14 @@ void check_rerun(const Args& servers) {
   CHECK_EXIT(job.launch(options).run(), exit_with(75));
 
   CHECK(contains(forget_when_released(job, "x").out, "job: occurrence 'x' forgotten"));
+  allow_repeats(1);
   const ProcessResult rerun = job.launch(options).run();
   CHECK_EXIT(rerun, exit_with(0));
   CHECK(rerun.err == "");
   CHECK(contains(job.launch(options).run().err, phrase::kAlreadyDone));
 
   CHECK_EXIT(forget_when_released(job, "x"), exit_with(0));
+  allow_repeats(2);
   for (const char* const id : {"x", "x", "xy"}) CHECK_EXIT(job.run(id), exit_with(0));
   CHECK(job.starts() == "xy;x;x;x;");
   const Json history = Json::parse(job.manage({"--history", "--json"}).out);
@@ -107,6 +109,7 @@ TEST_CASE("--forget --schedule selects the current occurrence, and keeps the job
   CHECK(contains(other.err, "check NAME, the schedule and the time zone"));
   CHECK_EXIT(job.manage({"--forget", "--yes", schedule[0], schedule[1]}), exit_with(0));
   CHECK(Json::parse(job.manage({"--history", "--json"}).out).at("schedule") == schedule[1]);
+  allow_repeats(1);
   CHECK_EXIT(job.launch(schedule, "exit 2").run(), exit_with(2));
 }
 
@@ -191,9 +194,11 @@ TEST_CASE("a later attempt of a run whose start was forgotten counts") {
 TEST_CASE("more attempts can be forgotten than a record keeps cancelled starts") {
   const RedisServer server;
   const OnceJob job(server);
+  allow_repeats(12);
   for (int i = 0; i < 12; ++i) CHECK_EXIT(job.run("x", "false"), exit_with(1));
   CHECK_EXIT(job.run("x"), exit_with(0));
   CHECK_EXIT(forget(job, "x"), exit_with(0));
+  allow_repeats(14);
   for (const int status : {3, 3, 75})
     CHECK_EXIT(job.launch({"--once-for", "x", "--attempts", "2"}, "exit 3").run(),
                exit_with(status));
@@ -242,6 +247,7 @@ TEST_CASE("an occurrence is forgotten while a migration has separated its keys")
     if (key.starts_with("{lock:job}")) cluster.migrate_key(key, target);
   }
   cluster.finish_migration(kJobKey, target);
+  allow_repeats(1);
   CHECK_EXIT(job.run("x", "exit 3"), exit_with(3));
 }
 
@@ -256,6 +262,7 @@ TEST_CASE("a user with the minimal commands and without the archives can forget 
   CHECK_EXIT(forget(limited, "x"), exit_with(0));
   // The record overrides the success in the archive, also after more IDs than it normally keeps.
   for (int i = 0; i < 65; ++i) CHECK_EXIT(job.run(std::to_string(i)), exit_with(0));
+  allow_repeats(1);
   CHECK_EXIT(job.run("x", "exit 3"), exit_with(3));
   const ProcessResult archived = forget(limited, "0");
   CHECK_EXIT(archived, exit_with(1));
@@ -285,6 +292,7 @@ TEST_CASE("forgetting an occurrence requires confirmation, and detects a start d
     answer("y\n", 0, 0);
   }
   SUBCASE("started") {
+    allow_repeats(1);
     const Run run = job.hold({"--once-for", "x"});
     answer("y\n", 75, 2);
   }

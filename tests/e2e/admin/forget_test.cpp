@@ -35,6 +35,7 @@ void check_forget_cycle(const OnceJob::Args& servers) {
   CHECK_EXIT(result, exit_with(0));
   CHECK(nlohmann::json::parse(result.out).at("forgotten") == true);
   check_unlisted(servers);
+  allow_repeats(1);
   CHECK_EXIT(job.run("x"), exit_with(0));
   CHECK(job.starts() == "x;x;");
   CHECK_EXIT(job.manage({"--history", "--within", "1h"}), exit_with(0));
@@ -80,6 +81,7 @@ TEST_CASE("fencing tokens increase after --forget, even if they are ahead of the
   server.set(kJobFence, "8000000000000000");
   CHECK_EXIT(job.run("x"), exit_with(0));
   CHECK_EXIT(job.manage({"--forget", "--yes"}), exit_with(0));
+  allow_repeats(1);
   CHECK(job.run("x", "echo $REDLOCK_FENCE").out == "8000000000000002\n");
 }
 

@@ -207,7 +207,7 @@ TEST_CASE("options are read from the environment, and the command line overrides
   CHECK(waited.elapsed >= milliseconds(1'000));
   const ProcessResult at_once =
       redlock(server, {"-n", "job", "true"}).env("REDLOCK_RUN_WAIT", "60s").run();
-  CHECK_EXIT(at_once, exit_with(75));
+  CHECK_REFUSED(at_once);
 }
 
 TEST_CASE("a bad value in the environment is a usage error that names it") {

@@ -50,11 +50,11 @@ TEST_CASE("a held lock is reported in one line, which -q suppresses") {
   RedisServer server;
   server.set_px(kJobKey, "0123456789abcdef0123456789abcdef.1@web-07:4242:1700000000", 60'000);
   const ProcessResult normal = redlock(server, {"job", "true"}).run();
-  CHECK_EXIT(normal, exit_with(75));
+  CHECK_REFUSED(normal);
   CHECK(line_count(normal.err) == 1);
   check_lines(normal.err);
   const ProcessResult quiet = redlock(server, {"-q", "job", "true"}).run();
-  CHECK_EXIT(quiet, exit_with(75));
+  CHECK_REFUSED(quiet);
   CHECK(quiet.err == "");
 }
 
@@ -98,7 +98,7 @@ TEST_CASE("control characters of a name or holder do not reach the terminal") {
   const std::string name = "a\033[31mb";
   server.set_px("lock:" + name, "holder\033[31m\nredlock-run: forged", 60'000);
   const ProcessResult result = redlock(server, {name, "true"}).run();
-  CHECK_EXIT(result, exit_with(75));
+  CHECK_REFUSED(result);
   CHECK(line_count(result.err) == 1);
   CHECK(result.err.find('\033') == std::string::npos);
 }
@@ -178,7 +178,7 @@ TEST_CASE("an unwritable stderr does not change the exit status") {
     CHECK_EXIT(redlock(server, {"-v", "job", "sh", "-c", "exit 7"}).descriptor(2, err).run(),
                exit_with(7));
     server.set_px(kJobKey, "x", 60'000);
-    CHECK_EXIT(redlock(server, {"job", "true"}).descriptor(2, err).run(), exit_with(75));
+    CHECK_REFUSED(redlock(server, {"job", "true"}).descriptor(2, err).run());
     server.del(kJobKey);
   }
 }

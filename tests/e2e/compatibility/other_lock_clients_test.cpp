@@ -269,6 +269,7 @@ TEST_CASE("redlock-run never overlaps with any of 3 clients on 5 servers in 50 a
 TEST_CASE("the overlap check detects a client with a check-then-set race") {
   SKIP_UNLESS(has_python_module("redis"));
   Quorum quorum(1);
+  allow_concurrent_jobs(2);
   compete(python_client("racy"), quorum,
           [](const AcquisitionCounts& so_far) { return !overlap(so_far.log).empty(); });
 }

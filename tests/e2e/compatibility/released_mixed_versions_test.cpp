@@ -280,7 +280,7 @@ TEST_CASE("released versions share a queue with occurrences, and do not list the
     CHECK(contains(once.run("x").err, phrase::kAlreadyDone));
     // The documented command line for a mixed fleet.
     CHECK_EXIT(once.launch({"--once-for", "y", "--once-per", "1h"}).run(), exit_with(0));
-    CHECK_EXIT(job(old, quorum, {"--once-per", "1h"}, {}).run(), exit_with(75));
+    CHECK_REFUSED(job(old, quorum, {"--once-per", "1h"}, {}).run());
     const std::string listing = Launch({program_of(old), "-r", quorum[0].url(),
                                         old == Version::format1 ? "--list" : "--history"})
                                     .run()

@@ -12,6 +12,7 @@
 
 #include "e2e/once_job.h"
 #include "support/job_log.h"
+#include "support/process.h"
 #include "support/retry.h"
 #include "support/seed.h"
 #include "support/skip.h"
@@ -160,10 +161,68 @@ TEST_CASE("sees a repeated occurrence") {
   fail_once("ran");
 }
 
-TEST_CASE("sees a contender succeed") {
-  log_run("ran");
-  stall();
-  CHECK_EXIT(Launch({"true"}).run(), exit_with(75));
+TEST_CASE("sees two plain runs in turn") {
+  const RedisServer server;
+  const OnceJob job(server);
+  for (int i = 0; i < 2; ++i) job.launch({}).run();
+  fail_once("ran");
+}
+
+TEST_CASE("sees two plain runs at once") {
+  RedisServer server;
+  const OnceJob job(server);
+  const Run holder = job.hold({"--ttl", "1h"});
+  server.del(kJobKey);
+  job.launch({}).run();
+  fail_once("ran");
+}
+
+TEST_CASE("sees what it has allowed") {
+  depends_on_timing();
+  allow_repeats(1);
+  allow_concurrent_jobs(2);
+  forbid_retry_if_repeated("x;y;x;", ';');
+  job_log_of("enter a 1 10 1\nenter b 2 20 2\nenter a 3 30 3\n");
+  fail_once("ran");
+}
+
+TEST_CASE("sees more repeats than allowed") {
+  depends_on_timing();
+  allow_repeats(1);
+  forbid_retry_if_repeated("x;y;x;y;", ';');
+  fail_once("ran");
+}
+
+TEST_CASE("sees more jobs than allowed") {
+  depends_on_timing();
+  allow_concurrent_jobs(2);
+  job_log_of("enter a 1 10 1\nenter b 2 20 2\nenter c 3 30 3\nleave a 1 40 0\nleave b 2 40 0\n");
+  fail_once("ran");
+}
+
+TEST_CASE("sees a contender succeed while the job runs") {
+  count_starved_runs("ran");
+  RedisServer server;
+  const OnceJob job(server);
+  const Run holder = job.hold({"--ttl", "1h"});
+  server.del(kJobKey);
+  CHECK_EXIT(redlock(server, {"job", "true"}).run(), exit_with(75));
+}
+
+TEST_CASE("sees a contender succeed after a stalled holder has stopped its job") {
+  if (count_starved_runs("ran") > 1) return;
+
+  const RedisServer server;
+  const Run holder = redlock(server, {"--ttl", "1s", "job", "sleep", "100"}).start();
+  const pid_t command = holder.command();
+  holder.signal(SIGSTOP);
+  REQUIRE(wait_until([command] { return !is_running(command); }));
+  CHECK_EXIT(redlock(server, {"-w", "1m", "job", "true"}).run(), exit_with(75));
+}
+
+TEST_CASE("sees a run ignore stored data") {
+  count_starved_runs("ran");
+  CHECK_REFUSED(Launch({"true"}).run());
 }
 
 TEST_CASE("fails a safety check") {

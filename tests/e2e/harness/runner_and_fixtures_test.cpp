@@ -42,6 +42,7 @@ TEST_CASE("the overlap checker compares with the longest earlier run, not just t
 }
 
 TEST_CASE("the overlap checker detects two jobs that run without a lock") {
+  allow_concurrent_jobs(2);
   const TempDir dir;
   const std::string log = dir.file("log");
   std::vector<Run> runs;
@@ -57,13 +58,17 @@ TEST_CASE("the overlap checker detects two jobs that run without a lock") {
 
 TEST_CASE("the overlap checker detects jobs under a wrapper that does not lock") {
   // If `timeout` passed the overlap check, the other tests would be vacuous.
+  allow_concurrent_jobs(3);
   const TempDir dir;
   const std::string log = dir.file("log");
   std::vector<Run> runs;
   for (const std::string name : {"a", "b", "c"}) {
-    runs.push_back(
-        Launch({"timeout", "60", probe(), "enter", log, name, "beat", log, name, "300"}).start());
+    runs.push_back(Launch({"timeout", "60", probe(), "enter", log, name, "beat-until", log, name,
+                           dir.file("go"), "leave", log, name})
+                       .start());
   }
+  REQUIRE(wait_until([&log] { return count(read_log(log), "enter") == 3; }));
+  touch(dir.file("go"));
   for (Run& run : runs) CHECK_EXIT(run.wait(), exit_with(0));
   CHECK(!overlap(read_log(log)).empty());
 }
@@ -152,11 +157,20 @@ TEST_CASE("a failed test is retried only if it depends on timing") {
   CHECK(retry_outcome("fails once*,does not depend*") == exit_with(1) + ": once\npure\n");
 }
 
-TEST_CASE("a failed test is never retried after an overlap or a repeat") {
-  CHECK(retry_outcome("sees nothing unsafe") == exit_with(0) + ": ran\nran\n");
-  for (const std::string name :
-       {"sees an overlap", "sees a run enter twice", "sees a repeated fencing token",
-        "sees a repeated occurrence", "sees a contender succeed", "fails a safety check"}) {
+TEST_CASE("a failed test is retried if nothing shows an unintended overlap or repeat") {
+  for (const std::string name : {"sees nothing unsafe", "sees two plain runs in turn",
+                                 "sees what it has allowed", "sees a contender succeed after*"}) {
+    CAPTURE(name);
+    CHECK(retry_outcome(name) == exit_with(0) + ": ran\nran\n");
+  }
+}
+
+TEST_CASE("a failed test is never retried after an unintended overlap or repeat") {
+  for (const std::string name : {"sees an overlap", "sees a run enter twice",
+                                 "sees a repeated fencing token", "sees a repeated occurrence",
+                                 "sees two plain runs at once", "sees more repeats than allowed",
+                                 "sees more jobs than allowed", "sees a contender succeed while*",
+                                 "sees a run ignore stored data", "fails a safety check"}) {
     CAPTURE(name);
     CHECK(retry_outcome(name) == exit_with(1) + ": ran\n");
   }

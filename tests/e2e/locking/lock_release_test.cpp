@@ -92,14 +92,14 @@ TEST_CASE("--min-hold outlives a killed holder") {
       RunningJob job(launch);
       job.run.signal(SIGKILL);
       job.run.wait();
-      CHECK(wait_until([&] {
+      REQUIRE(wait_until([&] {
         std::size_t kept = 0;
         for (std::size_t i = 0; i < servers; ++i) {
           if (quorum[i].pttl(kJobKey) > 500'000) ++kept;
         }
         return kept >= quorum.majority();
       }));
-      CHECK_EXIT(redlock(quorum, {"job", "true"}).run(), exit_with(75));
+      CHECK_REFUSED(redlock(quorum, {"job", "true"}).run());
     }
   }
 }

@@ -29,8 +29,9 @@ TEST_CASE("with --min-hold, one of 20 sequential starts runs the job and none bl
       ran += won ? 1 : 0;
       if (!won) CHECK_EXIT(result, exit_with(75));
     }
-    CHECK_SAFETY(ran == 1);
-    CHECK_SAFETY(count(read_log(log), "enter") == 1);
+    CHECK(ran == 1);
+    CHECK_SAFETY(count(read_log(log), "enter") <= 1);
+    CHECK(count(read_log(log), "enter") == 1);
     const std::string kept = quorum.majority_value(kJobKey);
     CHECK(kept.ends_with('+'));
   }
@@ -48,7 +49,7 @@ TEST_CASE("--once-per retains the lock and reports the run after a success, but 
   CHECK(left > 3'200'000);
   CHECK(left <= 3'240'001);  // 0.9 of an hour
   const ProcessResult skipped = run({});
-  CHECK_EXIT(skipped, exit_with(75));
+  CHECK_REFUSED(skipped);
   CHECK(contains(skipped.err, "job: ran on "));
   CHECK(contains(skipped.err, ", free again in 5"));
 }

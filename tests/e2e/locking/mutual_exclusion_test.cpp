@@ -41,8 +41,9 @@ void check_single_winner(const std::vector<std::string>& options, milliseconds i
     }
     CHECK_EXIT(run.wait(), exit_with(conflict));
   }
-  CHECK_SAFETY(winners == 1);
-  CHECK_SAFETY(count(read_log(log), "enter") == 1);
+  CHECK(winners == 1);
+  CHECK_SAFETY(count(read_log(log), "enter") <= 1);
+  CHECK(count(read_log(log), "enter") == 1);
   CHECK(only_records_left(server));
   CHECK(server.pttl(kJobFence) == -1);
 }
@@ -98,10 +99,11 @@ TEST_CASE("a job that runs for four times the TTL holds the lock throughout") {
     CHECK(server.get(kJobKey) == token);
     sleep_for(milliseconds(50));
   }
-  REQUIRE(!holder.ended());
+  CHECK(!holder.ended());
   touch(dir.file("go"));
   CHECK_EXIT(holder.wait(), exit_with(11));
-  CHECK_SAFETY(count(read_log(log), "enter") == 1);
+  CHECK(count(read_log(log), "enter") == 1);
+  CHECK(overlap(read_log(log)) == "");
   CHECK(only_records_left(server));
 }
 
@@ -143,7 +145,7 @@ TEST_CASE("the same name in a different database is a different lock") {
 TEST_CASE("an expiring key set by another program counts as held and is not modified") {
   RedisServer server;
   server.set_px("job", "0123456789abcdef", 60'000);
-  CHECK_EXIT(redlock(server, {"--prefix", "", "job", "true"}).run(), exit_with(75));
+  CHECK_REFUSED(redlock(server, {"--prefix", "", "job", "true"}).run());
   CHECK(server.get("job") == "0123456789abcdef");
   CHECK(server.pttl("job") > 30'000);
 }

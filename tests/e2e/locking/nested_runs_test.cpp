@@ -50,7 +50,7 @@ TEST_CASE("an occurrence runs in the environment of a run that has ended, as at(
     if (name.starts_with("REDLOCK_")) later.env(name, value);
   }
   server.set_px(kJobKey, "somebody", 600'000);
-  CHECK_EXIT(later.run(), exit_with(75));
+  CHECK_REFUSED(later.run());
   server.del(kJobKey);
   const ProcessResult result = later.run();
   CHECK_EXIT(result, exit_with(0));
@@ -107,7 +107,7 @@ TEST_CASE("the outer lease is held until a nested run that has left the session 
   const TempDir dir;
   const std::string inner = "setsid " + binary() + " job " + probe() + " touch " + dir.file("in") +
                             " await " + dir.file("go");
-  Run run = redlock(server, {"--ttl", "3s", "job", "sh", "-c",
+  Run run = redlock(server, {"--ttl", "1h", "job", "sh", "-c",
                              inner + " & until [ -e " + dir.file("in") + " ]; do sleep 0.01; done"})
                 .env("REDLOCK_RUN_REDIS", server.url())
                 .start();
@@ -133,7 +133,7 @@ TEST_CASE("a stale inherited token is detected and the lock is acquired normally
 
   server.set_px(kJobKey, "somebody", 60'000);
   const ProcessResult held = Launch({"sh", "-c", again}).run();
-  CHECK_EXIT(held, exit_with(75));
+  CHECK_REFUSED(held);
   CHECK(server.get(kJobKey) == "somebody");
 }
 

@@ -39,7 +39,8 @@ void check_round(Quorum& quorum, const std::string& log, std::size_t round) {
     }
     CHECK_EXIT(run.wait(), exit_with(75));
   }
-  CHECK_SAFETY(winners == 1);
+  CHECK_SAFETY(winners <= 1);
+  CHECK(winners == 1);
   CHECK(quorum.only_records_left());
 }
 

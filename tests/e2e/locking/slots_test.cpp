@@ -21,6 +21,7 @@ using StartJob = std::function<Launch(const Options& options, const Options& act
 /// Starts more runs than slots. Checks that all complete and that concurrency peaks at `slots`.
 void check_slot_concurrency(const StartJob& start, std::size_t slots) {
   constexpr std::size_t kRuns = 12;
+  allow_concurrent_jobs(slots);
   const TempDir dir;
   const std::string log = dir.file("log");
   const std::string go = dir.file("go");
@@ -113,7 +114,7 @@ TEST_CASE("if no slot expires, the message names a key that exists") {
   server.set("lock:job#2", "foreign");
   for (const char* const wait : {"0", "200ms"}) {
     const ProcessResult result = redlock(server, {"--slots", "2", "-w", wait, "job", "true"}).run();
-    CHECK_EXIT(result, exit_with(75));
+    CHECK_REFUSED(result);
     CHECK((contains(result.err, "the key 'lock:job#1' has no TTL") ||
            contains(result.err, "the key 'lock:job#2' has no TTL")));
   }
@@ -139,7 +140,7 @@ TEST_CASE("finding all slots held takes one request, regardless of the number of
     server.set_px("lock:job#" + std::to_string(slot), "somebody", 60'000);
   }
   server.reset_counters();
-  CHECK_EXIT(redlock(server, {"--slots", "20", "job", "true"}).run(), exit_with(75));
+  CHECK_REFUSED(redlock(server, {"--slots", "20", "job", "true"}).run());
   CHECK(server.script_calls() == 1);
 }
 

@@ -13,12 +13,12 @@
 namespace redlock::test {
 namespace {
 
-/// A lock that a job holds until the file `go` exists.
+/// A lock that a job holds until the file `go` exists. No renewal adds to the requests.
 struct Held {
   RedisServer server;
   TempDir dir;
   std::string go = dir.file("go");
-  Run holder = probe_job(server, {}, {"touch", dir.file("in"), "await", go}).start();
+  Run holder = probe_job(server, {"--ttl", "1h"}, {"touch", dir.file("in"), "await", go}).start();
 
   Held() {
     REQUIRE(wait_until([this] { return exists(dir.file("in")); }));
@@ -150,10 +150,10 @@ TEST_CASE("a key of another type is reported as held in a foreign format and is 
   RedisServer server;
   server.command({"RPUSH", kJobKey, "x"});
   const ProcessResult result = redlock(server, {"job", "true"}).run();
-  CHECK_EXIT(result, exit_with(75));
+  CHECK_REFUSED(result);
   CHECK(result.err.find("redlock-run: job: ") == 0);
   CHECK(contains(result.err, "unknown format"));
-  CHECK_EXIT(redlock(server, {"-w", "500ms", "job", "true"}).run(), exit_with(75));
+  CHECK_REFUSED(redlock(server, {"-w", "500ms", "job", "true"}).run());
   CHECK(server.command({"LLEN", kJobKey}).integer == 1);
   CHECK(server.keys() == std::vector<std::string>{kJobKey});
 }
@@ -162,7 +162,7 @@ TEST_CASE("a key without a TTL is reported as never expiring and is not modified
   RedisServer server;
   server.set(kJobKey, "some-other-program");
   const ProcessResult result = redlock(server, {"job", "true"}).run();
-  CHECK_EXIT(result, exit_with(75));
+  CHECK_REFUSED(result);
   CHECK(std::regex_search(
       result.err,
       std::regex("never expires|no expiry|without (an )?(expiry|ttl)", std::regex::icase)));

@@ -88,6 +88,7 @@ TEST_CASE("cronlock and consul equivalents run, and keep the lock for the docume
   for (const auto& [original, equivalent] : replacements()) {
     CAPTURE(equivalent);
     const Launch line = sandbox.shell(equivalent);
+    allow_repeats(lines_of(expected).size());
     CHECK_EXIT(line.run(), exit_with(0));
     CHECK(sandbox.ran() == (expected += "report: report\n"));
     if (!contains(original, "cronlock")) continue;

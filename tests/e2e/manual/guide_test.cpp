@@ -111,7 +111,7 @@ TEST_CASE("guide: a job is rerun after a failure, after a success and during a c
   CHECK_EXIT(sandbox.shell(zone + "redlock-run --schedule '30 2 * * *' nightly false").run(),
              exit_with(1));
   const ProcessResult exhausted = rerun.run();
-  CHECK_EXIT(exhausted, exit_with(75));
+  CHECK_REFUSED(exhausted);
   CHECK(contains(exhausted.err, "no attempts left"));
   run_procedure(sandbox, forget);
   CHECK_EXIT(rerun.run(), exit_with(0));
@@ -124,6 +124,7 @@ TEST_CASE("guide: a job is rerun after a failure, after a success and during a c
   const std::string end_cooldown = recipe("Jobs without a fixed schedule", "--break");
   CHECK_EXIT(sandbox.shell(replace_all(end_cooldown, "refresh", "nightly")).run(), exit_with(64));
   run_procedure(sandbox, replace_all(end_cooldown, "refresh", "nightly --yes"));
+  allow_repeats(1);
   CHECK_EXIT(rerun.run(), exit_with(0));
   CHECK(sandbox.ran() == "nightly: report\nnightly: report\n");
 }

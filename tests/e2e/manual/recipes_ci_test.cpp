@@ -142,8 +142,9 @@ TEST_CASE("CI: two pipelines deploy and verify sequentially, and the second name
     runner.sandbox.write("/srv/go", "");
     CHECK_EXIT(first.wait(), exit_with(0));
     CHECK_EXIT(second.wait(), exit_with(0));
+    allow_repeats(3);
     const std::string pipeline = "begin production\nend\ndeploy-production: verify.sh\n";
-    CHECK(runner.sandbox.ran() == pipeline + pipeline);
+    CHECK_SAFETY(runner.sandbox.ran() == pipeline + pipeline);
   }
 }
 
@@ -277,6 +278,7 @@ TEST_CASE("CI: a server in the background does not keep the step from ending") {
   SKIP_UNLESS(is_privileged());
   const CiRunner runner(kGroupMember);
   runner.set_deployment("nohup sleep 600 > /dev/null 2>&1 &\n");
+  allow_repeats(1);
   for (const bool github : {true, false}) {
     const ProcessResult result = runner.deployment(github).run();
     CHECK(result.termination == exit_with(0));
@@ -305,6 +307,7 @@ TEST_CASE("pool: no two runs get the same machine, and a slot can be locked for 
   CHECK_SAFETY(machines() == std::multiset<std::string>{"test-1", "test-2", "test-3"});
   CHECK_EXIT(sandbox.shell("redlock-run test-pool true").run(), exit_with(0));
 
+  allow_repeats(1);
   sandbox.write("/srv/go-test-2", "");
   CHECK_EXIT(maintenance.wait(), exit_with(0));
   waiter.run_until([&] { return machines().count("test-2") == 2; });
@@ -322,10 +325,12 @@ TEST_CASE("GitLab: a retry repeats the step only after a failure; a new pipeline
   sandbox.write("/srv/publish.sh", "#!/bin/sh\nexit 3\n", 0755);
   CHECK_EXIT(run("41"), exit_with(3));
   sandbox.write("/srv/publish.sh", "#!/bin/sh\necho $CI_PIPELINE_ID >> /srv/ran\n", 0755);
+  allow_repeats(3);
   for (const char* pipeline : {"41", "41", "42", "41"}) CHECK_EXIT(run(pipeline), exit_with(0));
   CHECK(sandbox.ran() == "41\ntest\ntest\n42\ntest\ntest\n");
 
   // IDs are not ordered, so an older pipeline can still publish.
+  allow_repeats(4);
   CHECK_EXIT(run("40"), exit_with(0));
   CHECK(sandbox.ran().ends_with("\n40\ntest\n"));
 }

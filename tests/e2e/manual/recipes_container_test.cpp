@@ -86,6 +86,8 @@ TEST_CASE("container: one of two replicas runs, and the other takes over when it
   ::kill(children_of(third.pid()).at(0), SIGHUP);
   CHECK_EXIT(third.wait(), exit_with(128 + SIGHUP));
 
+  CHECK(sandbox.ran() == one_run);
+  allow_repeats(1);
   stop_container(first);
   CHECK_EXIT(first.wait(), exit_with(143));
   CHECK(sandbox.read("/srv/tasks") == "finished\n");
@@ -148,6 +150,7 @@ TEST_CASE("migration: replicas start only after one of them has migrated success
   SKIP_UNLESS(is_privileged());
   Sandbox sandbox(root_and_group_member());
   sandbox.write("/srv/serve", "#!/bin/sh\necho serve >> /srv/ran\n", 0755);
+  allow_repeats(2);
   migrate_with_replicas(
       sandbox, sandbox.shell(recipe("Database migration", "exec ./serve")).env("VERSION", "1.4"));
   CHECK(sandbox.ran() == "migrate 1.4\nserve\nserve\nserve\n");
@@ -189,9 +192,11 @@ TEST_CASE(
   sandbox.remove("/etc/redlock-run.conf");
   sandbox.install_stub("/srv/report.real");
   sandbox.write("/srv/report", conversion("Locking a whole script", "redlock-run "), 0755);
-  const auto with_options = [&sandbox](const std::string& options) {
+  const std::string zone = NightlyZones().first_night();
+  const auto with_options = [&](const std::string& options) {
     const std::string last = R"("-w", "2h")";
     return pod_container(sandbox, replace_all(cron_job_manifest(), last, last + ", " + options))
+        .env("CRON_TZ", zone)
         .run();
   };
   const std::string longer = R"("-k", "25s", "--ttl", "90s")";

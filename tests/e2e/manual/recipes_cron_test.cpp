@@ -96,6 +96,7 @@ TEST_CASE("a copied line with the same name causes a mail in the second night") 
   const NightlyZones zones;
   run_cron(sandbox, crontab, zones.first_night(), 4);
   CHECK(sandbox.mail() == "");
+  allow_repeats(1);
   run_cron(sandbox, crontab, zones.second_night(), 5);
   CHECK(contains(sandbox.mail(), "two jobs share this NAME"));
 }
@@ -293,6 +294,7 @@ TEST_CASE("crontab with retries: a failing job is attempted on three of four wai
   std::array hosts{start(), start(), start(), start()};
   REQUIRE(wait_until(
       [&] { return sandbox.server().command({"ZCARD", "{lock:backup}:waiters"}).integer == 3; }));
+  allow_repeats(2);
   sandbox.write("/srv/go", "");
   for (Run& cron : hosts) wait_for_jobs(sandbox, cron, 0);
   CHECK(sandbox.ran() == "failed\nfailed\nfailed\n");

@@ -128,6 +128,7 @@ TEST_CASE("cooldown: the lock is retained for 5 minutes after a failure and 54 a
 
   sandbox.server().del("lock:refresh");  // simulates the end of the hold
   sandbox.write("/srv/repaired", "");
+  allow_repeats(1);
   CHECK_EXIT(job.run(), exit_with(0));
   CHECK(minutes_left() == 54);
 }

@@ -151,6 +151,7 @@ TEST_CASE("systemd timer: three hosts run each night's job once, despite catch-u
   }));
 
   // The next night's trigger, moved to two seconds from now.
+  allow_repeats(1);
   set_report_zone(sandbox, zones.second_night());
   sandbox.write(drop_in_path(kReportTimer, "z-soon"),
                 "[Timer]\nOnCalendar=@" + std::to_string(std::time(nullptr) + 2) + "\n");
@@ -208,6 +209,7 @@ TEST_CASE("systemd timer: after a failure, starting the unit runs nothing, but t
   sandbox.write("/srv/repaired", "");
   host.systemctl("start " + kReportService);
   CHECK(sandbox.ran() == "attempt\n");
+  allow_repeats(1);
   const std::string forget = "redlock-run --forget report --schedule '*-*-* 04:30' --yes";
   Launch retry = host.shell(forget + " && systemctl start " + kReportService);
   CHECK_EXIT(retry.without_env("REDLOCK_RUN_CONFIG").env("CRON_TZ", zone).run(), exit_with(0));
@@ -226,6 +228,7 @@ TEST_CASE("systemd service: without a drop-in, a second host skips the job durin
   second.systemctl("start " + kReportService);
   CHECK(sandbox.ran() == "report: report\n");
   sandbox.server().del("lock:report");  // simulates the end of the hold
+  allow_repeats(1);
   second.systemctl("start " + kReportService);
   CHECK(sandbox.ran() == "report: report\nreport: report\n");
 }
@@ -407,7 +410,8 @@ void check_failed_after_retries(const Sandbox& sandbox, const std::string& unit)
     host.wait_for(unit, "ExecMainStatus", "75");
     host.wait_for(unit, "ActiveState", "failed");
   }
-  CHECK_SAFETY(lines_of(sandbox.read("/srv/log")).size() == 3);
+  CHECK_SAFETY(lines_of(sandbox.read("/srv/log")).size() <= 3);
+  CHECK(lines_of(sandbox.read("/srv/log")).size() == 3);
 }
 
 TEST_CASE("existing timer: with retries, the units stay failed after the last attempt") {
@@ -540,11 +544,13 @@ TEST_CASE("leader election: the standby takes over, and the former leader become
   CHECK(second.property("scheduler", "ActiveState") == "active");
   CHECK(wait_until([&] { return sandbox.ran() == "scheduler\n"; }));
 
+  allow_repeats(1);
   first.systemctl("kill --kill-who=main scheduler");
   second.wait_for("scheduler", "StatusText", "holding the lock scheduler");
   CHECK(wait_until([&] { return sandbox.ran() == "scheduler\nscheduler\n"; }));
   first.wait_for("scheduler", "NRestarts", "1");
   first.wait_for("scheduler", "StatusText", "waiting for the lock scheduler");
+  allow_repeats(2);
   second.systemctl("stop scheduler");
   CHECK(second.property("scheduler", "Result") == "success");
   CHECK(sandbox.read("/srv/tasks") == "finished\nfinished\n");

@@ -130,7 +130,7 @@ TEST_CASE("the history omits attempts that did not acquire the lock") {
   // Another holder has two of the three servers; the attempt acquires the third and releases it.
   quorum[1].set_px(kJobKey, "somebody", 60'000);
   quorum[2].set_px(kJobKey, "somebody", 60'000);
-  CHECK_EXIT(redlock(quorum, {"job", "true"}).run(), exit_with(75));
+  CHECK_REFUSED(redlock(quorum, {"job", "true"}).run());
   CHECK(outcomes(quorum, "job").empty());
   // The entry of an attempt that crashed after acquiring only that server.
   quorum[0].command(
@@ -139,7 +139,7 @@ TEST_CASE("the history omits attempts that did not acquire the lock") {
   quorum[1].del(kJobKey);
   quorum[2].del(kJobKey);
   CHECK_EXIT(redlock(quorum, {"--once-per", "1h", "job", "true"}).run(), exit_with(0));
-  CHECK_EXIT(redlock(quorum, {"--once-per", "1h", "job", "true"}).run(), exit_with(75));
+  CHECK_REFUSED(redlock(quorum, {"--once-per", "1h", "job", "true"}).run());
   CHECK(outcomes(quorum, "job") == StringList{"success"});
 }
 

@@ -114,7 +114,7 @@ TEST_CASE("a hung holder is reported once with a server down, and again after tw
   Quorum quorum(3);
   const OnceJob job(quorum.arguments());
   quorum[0].kill9();
-  const Run hung = job.hold({"--ttl", "5s"});
+  const Run hung = job.hold({"--ttl", "1h"});
   const auto later = [&](const std::string& id, int hours) {
     return job.launch(cron(id, {"--ttl", "5s"}))
         .env("LD_PRELOAD", RR_CLOCK_AHEAD)
@@ -133,7 +133,7 @@ TEST_CASE("a dropped occurrence keeps its outcome, and the result file gives the
   CHECK_EXIT(job.launch({"--min-hold", "1h"}).run(), exit_with(0));
   const ProcessResult dropped =
       job.launch({"-q", "-w", "0.1", "--result-file", dir.file("r"), "--once-for", "x"}).run();
-  CHECK_EXIT(dropped, exit_with(75));
+  CHECK_REFUSED(dropped);
   CHECK(contains(dropped.err,
                  "'x' " + phrase::kWasSkipped + ": the lock is retained after an earlier start"));
   const Json result = Json::parse(read_file(dir.file("r")));

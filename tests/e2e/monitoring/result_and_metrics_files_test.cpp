@@ -108,14 +108,14 @@ TEST_CASE("metrics count runs, and a skipped run preserves the last success time
   const double when = value(read_file(file), success);
   CHECK(when > 1.7e9);
   server.set_px(kJobKey, "somebody", 60'000);
-  CHECK_EXIT(probe_job(server, option, {}).run(), exit_with(75));
+  CHECK_REFUSED(probe_job(server, option, {}).run());
   const std::string metrics = read_file(file);
   CHECK(value(metrics, "redlock_run_runs_total{name=\"job\",outcome=\"success\"}") == 2);
   CHECK(value(metrics, "redlock_run_runs_total{name=\"job\",outcome=\"held\"}") == 1);
   CHECK(value(metrics, success) == when);
   // A host that has never held the lock exports no success timestamp.
   const std::string other = dir.file("other.prom");
-  CHECK_EXIT(probe_job(server, {"--metrics-file", other}, {}).run(), exit_with(75));
+  CHECK_REFUSED(probe_job(server, {"--metrics-file", other}, {}).run());
   CHECK(value(read_file(other), success) == -1);
   // A job that has only failed exports 0, so that an alert can fire.
   CHECK(value(metrics, "redlock_run_last_success_timestamp_seconds{name=\"a \\\"b\\\"\\\\x0a\"}") ==
@@ -324,7 +324,7 @@ TEST_CASE("with --json, every stderr line is a JSON object, even for a name with
   const std::string name = "a\"b\xff";
   server.set_px("lock:" + name, "somebody", 60'000);
   const ProcessResult held = redlock(server, {"--json", "-v", name, "true"}).run();
-  CHECK_EXIT(held, exit_with(75));
+  CHECK_REFUSED(held);
   std::istringstream lines(held.err);
   int count = 0;
   for (std::string line; std::getline(lines, line); ++count) {

@@ -42,7 +42,8 @@ class NightlyJob {
     CHECK_EXIT(run.wait(), exit_with(0));
     CHECK(run.err() == "");
     CHECK_EXIT(launch().run(), exit_with(0));
-    CHECK_SAFETY(std::ranges::count(job.starts(), ';') == 1);
+    CHECK_SAFETY(std::ranges::count(job.starts(), ';') <= 1);
+    CHECK(std::ranges::count(job.starts(), ';') == 1);
   }
 
   const OnceJob job;

@@ -34,6 +34,7 @@ struct EmptyRestartScenario {
 };
 
 TEST_CASE("an empty restart of a single server allows an overlap of about the grace period") {
+  allow_concurrent_jobs(2);
   const EmptyRestartScenario scenario({"--ttl", "60s", "-k", "3s", "-w", "30s"});
   const JobLog log = read_log(scenario.log);
   CHECK(overlap(log) != "");
@@ -69,14 +70,18 @@ TEST_CASE("a full server evicts the lock with volatile-lru but not with noevicti
 
 TEST_CASE("a restart from an old snapshot can restore a released lock until its TTL expires") {
   RedisServer server;
-  const ProcessResult first = redlock(server, {"--ttl", "5s", "job", "redis-cli", "-p",
+  const ProcessResult first = redlock(server, {"--ttl", "1h", "job", "redis-cli", "-p",
                                                std::to_string(server.port()), "save"})
                                   .run();
   CHECK_EXIT(first, exit_with(0));
   CHECK(only_records_left(server));
   server.kill9();
   server.restart();
-  CHECK_EXIT(redlock(server, {"job", "true"}).run(), exit_with(75));
+  CHECK_REFUSED(redlock(server, {"job", "true"}).run());
+
+  CHECK(server.pttl(kJobKey) > 0);
+  CHECK(server.pttl(kJobKey) <= 3'600'000);
+  server.command({"PEXPIRE", kJobKey, "500"});
   CHECK_EXIT(redlock(server, {"-w", "20s", "job", "true"}).run(), exit_with(0));
 }
 

@@ -19,7 +19,9 @@ struct Partition {
         .port = 6379, .addresses = {Network::address(i)}, .under = network.on_server_host()};
   })};
 
-  Run start_holder() { return job.start({"--ttl", "2s"}, network.on_host(0)); }
+  Run start_holder(const std::string& ttl = "2s") {
+    return job.start({"--ttl", ttl}, network.on_host(0));
+  }
 
   /// Starts a waiter on the other host.
   Run start_contender() {
@@ -96,7 +98,7 @@ TEST_CASE("two hosts that share only one reachable server do not both acquire th
   Partition partition;
   partition.cut(0, 3, 5);
   partition.cut(1, 0, 2);
-  Run holder = partition.start_holder();
+  Run holder = partition.start_holder("1h");
   const Launch contender =
       redlock(partition.job.quorum, {"-n", "job", "true"}).under(partition.network.on_host(1));
   const ProcessResult result = contender.run();

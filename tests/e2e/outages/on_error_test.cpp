@@ -59,8 +59,7 @@ TEST_CASE("run: COMMAND does not run if another client holds the lock") {
   RedisServer server;
   server.set_px(kJobKey, "somebody", 60'000);
   const TempDir dir;
-  CHECK_EXIT(probe_job(server, {"--on-error", "run"}, {"touch", dir.file("ran")}).run(),
-             exit_with(75));
+  CHECK_REFUSED(probe_job(server, {"--on-error", "run"}, {"touch", dir.file("ran")}).run());
   CHECK(!exists(dir.file("ran")));
 }
 

@@ -50,7 +50,8 @@ class Fleet {
       CHECK_EXIT(run.wait(), exit_with(0));
       CHECK(run.err() == "");
     }
-    CHECK_SAFETY(std::ranges::count(job_.starts(), ';') == 1);
+    CHECK_SAFETY(std::ranges::count(job_.starts(), ';') <= 1);
+    CHECK(std::ranges::count(job_.starts(), ';') == 1);
   }
 
  private:

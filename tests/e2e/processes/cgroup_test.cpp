@@ -188,6 +188,7 @@ struct JobWithRootChild {
 
   Run start(const std::vector<std::string>& options) {
     parent.delegate_to(Unprivileged::kUser);
+    allow_concurrent_jobs(2);  // the two processes log under different names
     // Both users write to the log, and either could create it first.
     touch(log);
     REQUIRE(::chmod(log.c_str(), 0666) == 0);
@@ -212,7 +213,7 @@ struct JobWithRootChild {
 TEST_CASE("without --cgroup, EPERM from kill exits 123, names the process and keeps the key") {
   SKIP_UNLESS(is_privileged());
   JobWithRootChild job;
-  Run run = job.start({"--ttl", "10s", "--max-run", "2s", "-k", "0"});
+  Run run = job.start({"--ttl", "1h", "--max-run", "2s", "-k", "0"});
   const ProcessResult& result = run.wait();
   CHECK_EXIT(result, exit_with(123));
   CHECK(is_running(job.child()));
@@ -237,10 +238,10 @@ TEST_CASE("with --cgroup, a privileged descendant is killed before a lost lease 
 TEST_CASE("the runner kills the cgroup if the guard is killed") {
   SKIP_UNLESS(is_privileged());
   JobWithRootChild job;
-  Run run = job.start({"--ttl", "2s", "--cgroup", "auto"});
+  Run run = job.start({"--ttl", "1h", "--cgroup", "auto"});
   ::kill(run.guard(), SIGKILL);
   CHECK_EXIT(run.wait(), exit_with(122));
-  CHECK(!is_running(job.child()));
+  CHECK_SAFETY(!is_running(job.child()));
   CHECK(job.parent.run_cgroups().empty());
 }
 

@@ -216,7 +216,7 @@ TEST_CASE("a done occurrence exits with 0 on a host that cannot execute COMMAND"
     quorum.each(1, servers, [](RedisServer& server) { server.command({"FLUSHALL"}); });
     const auto fence = quorum.values(kJobFence);
     const std::string err = check_reported_exit(launch("done", "./missing"), "already_done", 0);
-    CHECK_SAFETY(contains(err, phrase::kAlreadyDone + ": occurrence 'done' ran on "));
+    CHECK(contains(err, phrase::kAlreadyDone + ": occurrence 'done' ran on "));
     CHECK(contains(err, "cannot run './missing'"));
     CHECK(launch("done", "./missing").env("REDLOCK_RUN_QUIET", "1").run().err == "");
     check_reported_exit(launch("failed", "./missing"), "not_started", 127);

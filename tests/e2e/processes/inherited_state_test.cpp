@@ -82,7 +82,7 @@ TEST_CASE("with descriptors 0 to 2 closed, messages are not written to another d
   CHECK_EXIT(closed(redlock(server, {"-v", "-v", "job", "sh", "-c", "exit 11"})).run(),
              exit_with(11));
   server.set_px(kJobKey, "x", 60'000);
-  CHECK_EXIT(closed(redlock(server, {"job", "true"})).run(), exit_with(75));
+  CHECK_REFUSED(closed(redlock(server, {"job", "true"})).run());
   CHECK(read_file(dir.file("sink")) == "");
   CHECK(server.get(kJobKey) == "x");
 }

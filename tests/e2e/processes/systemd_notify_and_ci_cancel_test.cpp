@@ -71,8 +71,7 @@ TEST_CASE("a run that does not acquire the lock sends STATUS but not READY") {
   RedisServer server;
   server.command({"SET", kJobKey, "another", "PX", "60000"});
   NotifyStub manager;
-  CHECK_EXIT(redlock(server, {"job", "true"}).env("NOTIFY_SOCKET", manager.address()).run(),
-             exit_with(75));
+  CHECK_REFUSED(redlock(server, {"job", "true"}).env("NOTIFY_SOCKET", manager.address()).run());
   CHECK(manager.count("STATUS=") == 1);
   CHECK(manager.count("READY") == 0);
 }

@@ -90,6 +90,7 @@ class TrackedJob {
   void trigger(KillCause cause) {
     // Keep the PTTL request and the fault close together.
     const ScopedRealtimePriority priority;
+    const Stopwatch watch;
     expires_ = boottime_ns() + server_.pttl(kJobKey) * 1'000'000;
     switch (cause) {
       case KillCause::server_hangs:
@@ -108,6 +109,9 @@ class TrackedJob {
         ::kill(guard_, SIGKILL);
         break;
     }
+
+    // After a longer delay, a renewal may have extended the lease far beyond `expires_`.
+    REQUIRE((cause == KillCause::max_run || watch.elapsed() < milliseconds(2'000)));
   }
 
   /// Scans /proc, which may be slow; true once a scan has found no job process.

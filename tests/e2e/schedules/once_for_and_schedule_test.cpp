@@ -10,6 +10,7 @@
 #include "e2e/once_job.h"
 #include "store/keys.h"
 #include "support/phrases.h"
+#include "support/process.h"
 #include "support/quorum.h"
 
 namespace redlock::test {
@@ -33,6 +34,7 @@ TEST_CASE("an occurrence is retried until it succeeds, and then skipped") {
     Quorum quorum(servers);
     const OnceJob job(quorum.arguments());
     CHECK_EXIT(job.run("x", "exit 3"), exit_with(3));
+    allow_repeats(1);
     CHECK_EXIT(job.run("x"), exit_with(0));
     Run other = job.hold({"--once-for", "y"});
     const ProcessResult skipped = job.run("x");
@@ -92,6 +94,7 @@ TEST_CASE("twelve hosts start a failing job only --attempts times") {
     const OnceJob job(quorum.arguments());
     const Launch launch =
         job.launch({"-w", "inf", "-E", "9", "--attempts", "3", "--once-for", "x"}, "exit 4");
+    allow_repeats(2);
     std::vector<Run> hosts;
     while (hosts.size() < 12) hosts.push_back(launch.start());
     for (Run& host : hosts) {
@@ -101,22 +104,32 @@ TEST_CASE("twelve hosts start a failing job only --attempts times") {
       CHECK(contains(host.err(), phrase::kExitedWithStatus + "4; to retry, use --attempts 4"));
     }
     CHECK(job.starts() == "x;x;x;");
+    allow_repeats(3);
     CHECK_EXIT(job.launch({"--attempts", "4", "--once-for", "x"}).run(), exit_with(0));
   }
 }
 
 TEST_CASE("a dead holder counts as an attempt, and one waiter takes over if any is left") {
   for (const std::size_t servers : {1U, 3U}) {
-    for (const bool retries : {false, true}) {
+    for (const bool retries : {true, false}) {
       CAPTURE(servers);
       CAPTURE(retries);
       Quorum quorum(servers);
       const OnceJob job(quorum.arguments());
-      Run holder = job.hold({"--ttl", "2s", "--once-for", "x"});
+      Run holder = job.hold({"--ttl", "1h", "--once-for", "x"});
       const Launch standby =
           job.launch({"-q", "-w", "inf", "--attempts", retries ? "2" : "1", "--once-for", "x"});
       std::vector<Run> waiters = queue_once_waiters(quorum[0], standby, 3);
+
+      const pid_t guard = holder.guard();
       holder.signal(SIGKILL);
+      REQUIRE(wait_until([guard] { return !is_running(guard); }));
+
+      // The disconnection makes the waiters read the new TTL before their next poll.
+      allow_repeats(retries ? 1 : 0);
+      for (std::size_t i = 0; i < servers; ++i) quorum[i].command({"PEXPIRE", kJobKey, "1000"});
+      for (std::size_t i = 0; i < servers; ++i) quorum[i].disconnect_clients();
+
       int reports = 0;
       for (Run& waiter : waiters) {
         CHECK_EXIT(waiter.wait(), exit_with(retries ? 0 : 75));
@@ -171,6 +184,7 @@ TEST_CASE("endless retries neither grow the record nor displace other occurrence
   RedisServer server;
   const OnceJob job(server);
   job.run("x");
+  allow_repeats(109);
   for (int i = 0; i < 110; ++i) job.run("y", "false");
   CHECK(std::ranges::count(server.get(kJobRecord).value_or(""), '@') == 104);  // 2 are marks
   CHECK_EXIT(job.launch({"--attempts", "100", "--once-for", "y"}).run(), exit_with(75));

@@ -43,7 +43,7 @@ class Fleet {
 
   ProcessResult run(const Args& args, int status = 0) const {
     CAPTURE(args);
-    // Each script starts an interpreter, and --check sends dozens of them.
+    // Each script starts an interpreter.
     ProcessResult result = redlock(options).args(args).run(3 * kWaitTimeout);
     REQUIRE_MESSAGE(result.termination == exit_with(status), result.out, result.err);
     return result;
@@ -76,8 +76,13 @@ class Fleet {
 
 /// Must be the first scenario, because it expects empty servers.
 void use_check(Fleet& fleet) {
-  for (const char* slots : {"1", "3"})
-    CHECK(contains(fleet.run({"--check", "--slots", slots}).out, "OK    scripts"));
+  for (const char* slots : {"1", "3"}) {
+    // Each script starts an interpreter, and --check sends dozens of them.
+    const ProcessResult result =
+        redlock(fleet.options).args({"--check", "--slots", slots}).run(kComputeTimeout);
+    CHECK_EXIT(result, exit_with(0));
+    CHECK_MESSAGE(contains(result.out, "OK    scripts"), result.out);
+  }
   CHECK(fleet.first().keys().empty());
 }
 
@@ -93,7 +98,7 @@ void use_history(Fleet& fleet) {
   CHECK(contains(fleet.first().get("{lock:plain}:history{}:fence").value(), ".0 "));
   fleet.run({"--history", "plain", "--within", "1h"});
   fleet.run({"--once-per", "1h", "plain", "true"});
-  fleet.run({"plain", "true"}, 75);
+  CHECK_REFUSED(redlock(fleet.options).args({"plain", "true"}).run());
   CHECK(fleet.json({"--history"}).size() == 1);
   CHECK(fleet.json({"--list"}).at(0)["name"] == "plain");
 }
@@ -128,11 +133,14 @@ void use_slots(Fleet& fleet) {
 void use_occurrences(Fleet& fleet) {
   const OnceJob job(fleet.options);
   CHECK_EXIT(job.run("a", "false"), exit_with(1));
-  Run holder = job.hold({"--once-for", "a"});
+  allow_repeats(1);
+  Run holder = job.hold({"--ttl", "1h", "--once-for", "a"});
   Run waiter = job.launch({"--once-for", "a", "-w", "1m"}).start();
   fleet.wait_for_waiter();
   job.finish();
   for (Run* run : {&holder, &waiter}) CHECK_EXIT(run->wait(), exit_with(0));
+  // A lagging server would retain the holder's key for its whole TTL.
+  for (HostedServer& hosted : fleet.servers) hosted.server.del(kJobKey);
   fleet.run({"--min-hold", "1h", "blocked", "true"});
   CHECK(contains(fleet.run({"-q", "--once-for", "a", "blocked", "true"}, 75).err, "was skipped"));
   CHECK(fleet.run({"-q", "--once-for", "b", "blocked", "true"}, 75).err == "");
@@ -157,6 +165,7 @@ void use_occurrences(Fleet& fleet) {
   fleet.run({"--schedule", "* * * * *", "yearly", "true"}, 75);
   CHECK(fleet.json({"--history", "yearly"})["schedule"] == "* * * * *");
   fleet.forget();
+  allow_repeats(2);
   CHECK_EXIT(job.run("a", "false"), exit_with(1));
 }
 
@@ -169,7 +178,8 @@ void use_pause_and_break(Fleet& fleet) {
   }
   CHECK(fleet.json({"--status", "job"}, 75)["state"] == "paused");
   fleet.run({"--slots", "2", "job", "true"}, 75);
-  Run waiter = job.launch({"-w", "1m"}, OnceJob::kBlock).start();
+  // A renewal after --break would change the outcome to "lost".
+  Run waiter = job.launch({"--ttl", "1h", "-w", "1m"}, OnceJob::kBlock).start();
   fleet.wait_for_waiter();
   fleet.run({"--resume", "job"});
   waiter.run_until([&] { return !job.starts().empty(); });

@@ -107,6 +107,7 @@ TEST_CASE("if another client holds a majority, the run exits 75 and preserves it
   Quorum quorum(5);
   quorum.each(0, 3, [](RedisServer& server) { server.set_px(kJobKey, "other", 60'000); });
   const ProcessResult result = refused(quorum, {}, 75);
+  CHECK_REFUSED(result);
   CHECK(contains(result.err, "held"));
   CHECK(quorum.count(kJobKey, "other") == 3);
   CHECK(quorum.count(kJobKey) == 3);
