@@ -53,7 +53,9 @@ void OccurrenceChecks::on_attempt(const Host& host) {
   View& view = views_[host.index];
   const bool was_held = std::ranges::any_of(
       view.holders, [this](const auto& holder) { return holder.second >= quorum(); });
+  const std::uint64_t turns = view.ahead_at_free_lock;
   view = {};
+  view.turns_before_attempt = turns;
   view.follows_backoff = host.attempt().get() > 1 && !was_held;
   for (const auto& server : world_.servers) {
     view.stored.push_back(server->record().starts_of(host.command().occurrence));
@@ -61,6 +63,11 @@ void OccurrenceChecks::on_attempt(const Host& host) {
 }
 
 void OccurrenceChecks::on_reply(const Host& host, const core::Outcome& outcome) {
+  if (!host.command().occurrence.empty() && outcome.reply_code == core::ReplyCode::gone) {
+    std::uint64_t& ahead = views_.at(host.index).ahead_at_free_lock;
+    ahead = std::max(ahead, outcome.queue_entry.ahead);
+  }
+
   if (!outcome.starts) return;
   View& view = views_.at(host.index);
   for (const core::Start& start : *outcome.starts) {
@@ -228,6 +235,12 @@ void OccurrenceChecks::check_prompt_exit(const Host& host, const Facts& facts) {
   } else if (views_.at(host.index).follows_backoff) {
     limit = limit + std::max(plan.timing.ttl / 10, Duration::milliseconds(200)) * 3 / 2;
   }
+
+  // A run that joins the queue after the release has missed the notification. It reads the result
+  // at its turn, which takes up to a second for each waiter ahead.
+  const auto turns = static_cast<std::int64_t>(views_.at(host.index).turns_before_attempt);
+  limit = limit + Duration::seconds(turns);
+
   if (world_.schedule.now() > std::max(host.began(), facts.finished_at) + limit) {
     world_.checks.violate(Check::late_skip,
                           host_name(host.index) + " waited for a finished occurrence");

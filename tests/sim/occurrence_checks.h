@@ -61,6 +61,10 @@ class OccurrenceChecks {
     /// The previous attempt found no holder to wait for, so no notification ends the pause after
     /// it.
     bool follows_backoff = false;
+    /// The waiters ahead of the run, if the lock was already free when it joined a queue: after
+    /// this attempt, and after the previous one.
+    std::uint64_t ahead_at_free_lock = 0;
+    std::uint64_t turns_before_attempt = 0;
   };
 
   /// Whether the host's attempt had to find a start that satisfies `matches`.

@@ -192,4 +192,19 @@ expect b ends with exhausted
 )");
 }
 
+TEST_CASE("a waiter that joins the queue just after the success exits at its turn") {
+  CHECK_SCENARIO(R"(
+nodes 1   ttl 10s   hosts 5   network 0.02s
+0s     faults end
+0s     a runs a job of 1s, once for X
+1s     b runs a job of 5s
+1s     c runs a job of 1s, once for X
+1s     d runs a job of 1s, once for X
+1s     e runs a job of 1s, once for X
+expect c ends with already done
+expect c ends by 5s
+expect 2 jobs
+)");
+}
+
 }  // namespace redlock::sim
