@@ -175,6 +175,44 @@ std::vector<std::string_view> find_secrets(std::string_view text) {
   });
 }
 
+/// Whether `text` ends with a Redis or Valkey scheme that takes a host. Any text may precede the
+/// scheme, such as "-r" or an escaped control character.
+bool ends_with_host_scheme(std::string_view text) {
+  constexpr std::string_view kNames[] = {"redis", "rediss", "valkey", "valkeys"};
+  std::string lower = ascii_lower(text);
+  if (lower.ends_with("+sentinel") || lower.ends_with("+cluster")) lower.resize(lower.rfind('+'));
+  return std::ranges::any_of(kNames, [&](std::string_view name) { return lower.ends_with(name); });
+}
+
+/// Finds TEXT in each "redis://TEXT@", if it has no colon. redis-cli reads it as the password.
+std::vector<std::string_view> find_user_info_without_colon(std::string_view text) {
+  std::vector<std::string_view> found;
+  for (std::size_t end = text.find(kSchemeEnd); end != kNone; end = text.find(kSchemeEnd)) {
+    const bool has_host_scheme = ends_with_host_scheme(text.substr(0, end));
+    text.remove_prefix(end + kSchemeEnd.size());
+    if (!has_host_scheme) continue;
+
+    // A '/' does not end the search, because it is common in base64. The colon of the next URL
+    // does, which keeps the time linear.
+    const std::size_t at = text.substr(0, text.find_first_of(": \t\n")).rfind('@');
+    if (at == kNone) continue;
+
+    const std::string_view user_info = text.substr(0, at);
+    if (!user_info.empty() && user_info != "USER") found.push_back(user_info);
+  }
+  return found;
+}
+
+/// Replaces `parts`, which are views into `text` in order and without overlap, with "***".
+std::string mask_parts(std::string_view text, const std::vector<std::string_view>& parts) {
+  std::string masked;
+  for (const std::string_view part : parts) {
+    masked.append(text.begin(), part.begin()).append("***");
+    text = {part.end(), text.end()};
+  }
+  return masked.append(text);
+}
+
 /// Whether `text` seems to be base64 or hexadecimal: it has a long word with a digit, and is
 /// neither an absolute path nor a name with an extension.
 bool resembles_encoded_key(std::string_view text) {
@@ -182,11 +220,12 @@ bool resembles_encoded_key(std::string_view text) {
 
   constexpr std::size_t kMinWordSize = 20;
   const std::string_view directory = text.substr(0, text.rfind('/') + 1);  // kNone + 1 is 0
-  return std::ranges::any_of(split_words(text, "/-_ "), [directory](std::string_view word) {
+  const bool may_be_url = has_any_of(text, ":");
+  return std::ranges::any_of(split_words(text, "/-_ "), [&](std::string_view word) {
     if (word.size() < kMinWordSize || std::ranges::none_of(word, is_digit)) return false;
 
-    // In redis://PASSWORD@host/0, the word before the last '/' is not a directory.
-    if (has_any_of(word, "@")) return true;
+    // In a URL that mask_secrets() keeps, such as unix://KEY@/run/redis, KEY is not a directory.
+    if (may_be_url && has_any_of(word, "@")) return true;
 
     // A hash can name a directory. Only base64 also has a '/', but that mixes upper and lower case.
     const bool is_in_directory = word.data() < directory.data() + directory.size();
@@ -215,12 +254,10 @@ std::vector<std::string_view> find_url_passwords(std::string_view text) {
 }
 
 std::string mask_secrets(std::string_view text) {
-  std::string masked;
-  for (const std::string_view secret : find_secrets(text)) {
-    masked.append(text.begin(), secret.begin()).append("***");
-    text = {secret.end(), text.end()};
-  }
-  return masked.append(text);
+  // The order matters. In "redis://host?password=a@b", masking up to the '@' first would remove
+  // "password=", and leave the end of the password visible.
+  const std::string masked = mask_parts(text, find_secrets(text));
+  return mask_parts(masked, find_user_info_without_colon(masked));
 }
 
 bool has_secret(std::string_view text) {

@@ -17,10 +17,13 @@ namespace redlock {
 std::vector<std::string_view> find_url_passwords(std::string_view text);
 
 /// Returns `text` with `***` in place of each password in a URL, each value of `password=`, and
-/// each PEM block. The placeholder PASSWORD is kept, because messages use it in example URLs.
+/// each PEM block. TEXT in `redis://TEXT@host` is masked too, because it may be a password.
+/// The placeholders in `:PASSWORD@` and `://USER@` are kept, because messages use them in examples.
 /// So is a port that the next field of a list follows, as in `http://host:80,ref=a/b,by=ann@host`.
 std::string mask_secrets(std::string_view text);
 
+/// Whether `text` has a secret that mask_secrets() replaces. TEXT in `redis://TEXT@host` does not
+/// count, because it may be a user name.
 bool has_secret(std::string_view text);
 
 /// Whether `value`, which should name a file, seems to be the content of a key, a certificate or a

@@ -80,7 +80,7 @@ void apply_schedule(Settings& settings, const std::string& text, config::GetEnv 
                     text));
   }
   // The parser's error quotes a part of the text, in which Log could not recognize a secret.
-  if (!parsed && has_secret(text))
+  if (!parsed && mask_secrets(text) != text)
     fail("--schedule: the value is not a cron or calendar expression");
   if (!parsed && ascii_lower(trim_blanks(text)).starts_with("oncalendar"))
     fail("--schedule: omit OnCalendar=, and specify only the expression that follows it");

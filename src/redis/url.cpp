@@ -28,6 +28,7 @@ struct Scheme {
   std::string_view example;
 };
 
+// If you add a scheme that takes a host, add it to ends_with_host_scheme() in base/secrets.cpp.
 constexpr std::array kSchemes = {
     Scheme{"redis,valkey", Url::Kind::server, false, false, "redis://user:PASSWORD@host:6379/0"},
     Scheme{"rediss,valkeys", Url::Kind::server, true, false, "rediss://user:PASSWORD@host:6379/0"},

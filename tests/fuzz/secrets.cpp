@@ -16,14 +16,16 @@ void fuzz_secrets(std::string_view text) {
   }
   RR_ASSERT(previous_end <= text.data() + text.size());
 
-  RR_ASSERT(has_secret(text) || mask_secrets(text) == text);
+  const bool may_have_user_info = text.find('@', text.find("://")) != std::string_view::npos;
+  RR_ASSERT(has_secret(text) || may_have_user_info || mask_secrets(text) == text);
   RR_ASSERT(!has_secret(text) || !resembles_path(text));
 
   // No surrounding text may reveal a password.
   const std::string secret = "HUNTER2";
   if (text.find(secret) != std::string_view::npos) return;
   const std::size_t middle = text.size() / 2;
-  for (const std::string& url : {"redis://u:" + secret + "@h", "redis://:a/" + secret + "@h"}) {
+  for (const std::string& url :
+       {"redis://u:" + secret + "@h", "redis://:a/" + secret + "@h", "redis://" + secret + "@h"}) {
     std::string message(text);
     message.insert(middle, " " + url + " ");
     RR_ASSERT(mask_secrets(message).find(secret) == std::string::npos);

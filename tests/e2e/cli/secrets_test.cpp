@@ -2,6 +2,7 @@
 #include <doctest/doctest.h>
 
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "cli/option_table.h"
@@ -21,6 +22,7 @@ const std::string kBase64 = "MHcCAQEE" + kSecret + "/" + kSecret + "+" + kSecret
 const std::string kKey = "-----BEGIN EC PRIVATE KEY-----\n" + kBase64 + "\n" + kBase64 + "\n" +
                          kBase64 + "\n-----END EC PRIVATE KEY-----\n";
 const std::string kUrl = "postgres://app:" + kSecret + "@db/app";
+const std::string kUrlWithoutColon = "redis://" + kSecret + "@127.0.0.1/0";
 
 /// A server with TLS, and a client certificate.
 class Site {
@@ -60,7 +62,10 @@ TEST_CASE("a key or a password in the value of any option is masked") {
   const Site site;
   std::string long_password;
   while (long_password.size() < 300) long_password += kPart;
-  const Args values = {kKey, kUrl, "redis://:" + long_password + "@host",
+  const Args values = {kKey,
+                       kUrl,
+                       "redis://" + kSecret + "/" + kSecret + "@host.example/0",
+                       "redis://:" + long_password + "@host",
                        "redis://:" + kSecret + "/" + kSecret + "@host",
                        "host=db password=" + kSecret};
 
@@ -118,6 +123,44 @@ TEST_CASE("a URL with only a hexadecimal password in place of a path is not show
     CHECK_EXIT(result, exit_with(78));
     CHECK_MESSAGE(!contains(result.out + result.err, password), result.err);
   }
+}
+
+TEST_CASE("a password without a colon is masked in a misplaced URL") {
+  RedisServer server;
+  const std::string& url = kUrlWithoutColon;
+  const std::pair<Args, int> rows[] = {{{"--check", url}, 64},
+                                       {{"--status", "job", url}, 64},
+                                       {{"job", url, "true"}, 127},
+                                       {{"--config", url, "job", "true"}, 78},
+                                       {{"--password-file", url, "job", "true"}, 78},
+                                       {{"--ttl", url, "job", "true"}, 64}};
+
+  for (const auto& [arguments, status] : rows) {
+    const ProcessResult result = run_without_leak(redlock(server, arguments));
+    CHECK_EXIT(result, exit_with(status));
+    CHECK_MESSAGE(contains(result.err, "redis://***@127.0.0.1/0"), result.err);
+  }
+}
+
+TEST_CASE("a password without a colon is masked in a stored note") {
+  RedisServer server;
+  const ProcessResult result = run_without_leak(
+      redlock(server, {"--note", kUrlWithoutColon, "job", binary(), "-r", server.url(), "--list"}));
+  CHECK_MESSAGE(contains(result.out, "redis://***@127.0.0.1/0"), result.out);
+}
+
+TEST_CASE("a user name in a URL is used to log in, reaches COMMAND, and causes no warning") {
+  RedisServer server({.password = "admin"});
+  REQUIRE(server.command({"ACL", "SETUSER", "app", "on", ">pw", "~*", "&*", "+@all"}).text == "OK");
+
+  const ProcessResult result = redlock({"--once-for", "redis://app@db", "job", "printenv",
+                                        "REDLOCK_RUN_REDIS", "REDLOCK_OCCURRENCE"})
+                                   .env("REDLOCK_RUN_REDIS", server.url("app"))
+                                   .env("REDLOCK_RUN_PASSWORD", "pw")
+                                   .run();
+  CHECK_EXIT(result, exit_with(0));
+  CHECK(result.out == server.url("app") + "\nredis://app@db\n");
+  CHECK_MESSAGE(!contains(result.err, "contains a secret"), result.err);
 }
 
 TEST_CASE("an ordinary wrong path is shown, and an unusual name of an existing file works") {

@@ -1,5 +1,7 @@
 #include <doctest/doctest.h>
 
+#include <cstddef>
+#include <random>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -7,6 +9,7 @@
 
 #include "base/printable.h"
 #include "base/secrets.h"
+#include "support/seed.h"
 
 namespace redlock {
 namespace {
@@ -22,6 +25,10 @@ TEST_CASE("mask_secrets replaces passwords and keys, and keeps the rest of a mes
       {"redis://u:1,a=b/c@h redis://u:12',b@h", "redis://u:***@h redis://u:***@h"},
       {"a=http://h:80,b=redis://u:x/y@h", "a=http://h:80,b=redis://u:***@h"},
       {"http://h/a@b redis://:x/y@h x://:a/b", "http://h/a@b redis://:***@h x://:a/b"},
+      {"'redis://s3cret@db.example:6379/0'", "'redis://***@db.example:6379/0'"},
+      {"redis://a@h,Valkeys://b/c@d@[::1]", "redis://***@h,Valkeys://***@[::1]"},
+      {"redis://me@corp:s3cret@host", "redis://***@corp:***@host"},
+      {"redis://host?password=s3@cret", "redis://host?password=***"},
       {"https://ci:token@host/module@v1", "https://ci:***@host/module@v1"},
       {"'redis://h?password=abc&db=1'", "'redis://h?password=***&db=1'"},
       {"invalid value 'h,Password=abc'; see", "invalid value 'h,Password=***'; see"},
@@ -37,9 +44,48 @@ TEST_CASE("mask_secrets replaces passwords and keys, and keeps the rest of a mes
   }
 }
 
+TEST_CASE("no part of a generated password remains in a masked Redis URL") {
+  std::mt19937_64 random(test::test_seed());
+  const auto pick = [&random](const std::vector<std::string>& choices) {
+    return choices[random() % choices.size()];
+  };
+
+  // These occur only in the password, on both sides of each of its other parts.
+  const std::string markers = "QZqz";
+  const auto marker = [&] { return markers[random() % markers.size()]; };
+
+  for (int trial = 0; trial < 5000; ++trial) {
+    const std::string user = pick({"", ":", "app:"});
+    // With a colon, the first '/' after an '@' starts the path, so a password cannot have both.
+    const std::string delimiter = pick({"/", "@", user.empty() ? "@/" : ":"});
+    std::string password(1, marker());
+    for (std::size_t parts = random() % 20; parts > 0; --parts) {
+      password += pick({delimiter, "",  "a", "F", "7", "%40", "+",  "=", ".", "-", "_",     ",",
+                        ";",       "&", "?", "#", "'", "\"",  "\\", "[", "]", "*", "\u00E4"});
+      password += marker();
+    }
+
+    std::string text = pick({"", "cannot run '", "url=", "-r", "/srv/", "redis://a@b,"});
+    text += pick({"redis", "rediss", "valkey", "valkeys", "REDIS"});
+    text += pick({"", "+sentinel", "+cluster"}) + "://" + user + password;
+    std::string end = "@" + pick({"db", "db.example", "127.0.0.1", "[::1]", "a:1,b"});
+    end += pick({"", ":6379"});
+    end += pick({"", "/0", "?db=1"});
+    end += pick({"", "': not found", " by ann@example.com"});
+    text += end;
+
+    CAPTURE(text);
+    const std::string masked = mask_secrets(text);
+    REQUIRE(masked.find_first_of(markers) == std::string::npos);
+    REQUIRE(masked.ends_with(end));
+  }
+}
+
 TEST_CASE("mask_secrets keeps text without a secret") {
   for (const char* text :
-       {"", "redis://user@host:6379/0", "https://host:8080/a@b", "redis://[::1]/a@b",
+       {"", "ssh://git@host", "unix://app@/run/redis", "redis+unix://app@/run/redis",
+        "etcd+cluster://app@host", "redis://@host", "redis://USER@host", "redis://host by ann@host",
+        "redis://host:6379/0,ann@host", "https://host:8080/a@b", "redis://[::1]/a@b",
         "unix:///run/a:b@c", "redis://:@host", "redis://:PASSWORD@host",
         "password=", "docker://alpine:3.19@sha256:abcd"}) {
     CHECK(mask_secrets(text) == text);
@@ -65,8 +111,9 @@ TEST_CASE("the password of a server URL is found even if it resembles a list of 
 
 TEST_CASE("a long text of repeated delimiters is not searched again from each of them") {
   // With quadratic time, each of these would take hours.
-  for (const char* part : {"://", "://:", "://a:b/", "://h:80,k=/@", "://a/@",
-                           "://:@sha256:", "?password=&", "password=;", "-----END"}) {
+  for (const char* part :
+       {"://", "://:", "://a:b/", "://h:80,k=/@", "://a/@", "://:@sha256:", "?password=&",
+        "password=;", "-----END", "redis://", "redis://a@", "redis://a/"}) {
     std::string text;
     while (text.size() < 2'000'000) text += part;
     text += " redis://:secret@host";
@@ -90,7 +137,7 @@ TEST_CASE("an ordinary path does not resemble the content of a file") {
         "/run/secrets/Production2026/redis/client/private/key",
         "build/3f786850e387550fdab836ed7e6dc881de23001b/config",
         "Build/app-3F786850E387550FDAB836ED7E6DC881/Config", "{{workdir}}/x.conf",
-        "{{ name }}.conf", "{workdir}/config", "{env}.conf"})
+        "{{ name }}.conf", "{workdir}/config", "{env}.conf", "paymentservicepipeline@2/conf"})
     CHECK_MESSAGE(!resembles_file_content(path), path);
 }
 
@@ -98,7 +145,9 @@ TEST_CASE("a key or a JSON object resembles the content of a file") {
   for (const char* content :
        {"3f786850e387550fdab836ed7e6dc881", "user/3f786850e387550fdab836ed7e6dc881",
         "MHcCAQEEzQ7xzQ7xzQ7xzQ7x/abc", R"({"key":"a"})", R"({"key":"a}/b"})", "{{key:a}}", "{abc",
-        "{SHA}abc/d", "redis://3f786850e387550fdab836ed7e6dc881@host/0"})
+        "{SHA}abc/d", "app:3f786850e387550fdab836ed7e6dc881@host/0",
+        "unix://3f786850e387550fdab836ed7e6dc881@/run/redis",
+        "redis://u:12/3f786850e387550fdab836ed7e6dc881@host/0"})
     CHECK_MESSAGE(resembles_file_content(content), content);
 }
 

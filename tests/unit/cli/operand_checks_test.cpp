@@ -214,6 +214,7 @@ TEST_CASE("a connection string is rejected with the equivalent URL") {
       {"h:6380,password=hunter2=,ssl=True,abortConnect=False", "rediss://:PASSWORD@h:6380"},
       {"h, Password=a hunter2,hunter2, SSL=true", "rediss://:PASSWORD@h:6380"},
       {"h,user=u,password=hunter2,ssl=False,defaultDatabase=2", "redis://USER:PASSWORD@h/2"},
+      {"h,user=u", "redis://USER@h"},
       {"a:1,b:2,serviceName=m", "redis+sentinel://a:1,b:2/m"},
   };
   for (const auto& [text, url] : rows) {
