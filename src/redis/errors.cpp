@@ -55,7 +55,8 @@ constexpr std::string_view kPasswordRemedy =
     "the server requires a password; use REDLOCK_RUN_PASSWORD, --password-file or the URL";
 constexpr std::string_view kNestedPasswordRemedy =
     "the server requires a password, but the outer redlock-run removed any in REDLOCK_RUN_REDIS or "
-    "REDLOCK_RUN_PASSWORD; use REDLOCK_RUN_PASSWORD_FILE or REDISCLI_AUTH";
+    "REDLOCK_RUN_PASSWORD; put the password in a file and set REDLOCK_RUN_PASSWORD_FILE to its "
+    "path, or search redlock-run-troubleshooting(7) for NOAUTH";
 constexpr std::string_view kProtectedRemedy =
     "set requirepass on the server, as in \"Changing a server\" in redlock-run-servers(7); all of "
     "its clients will then need the password";
@@ -263,6 +264,11 @@ std::string_view rejected_password_hint(std::string_view password, bool withheld
     return withheld ? kNestedPasswordRemedy
                     : "the URL has a user but no password; for only a password, use :PASSWORD@";
   }
+
+  // UTF-16 usually has a byte order mark, and it has a zero byte for each ASCII character.
+  if (password.starts_with("\xFF\xFE") || password.starts_with("\xFE\xFF") ||
+      password.find('\0') != std::string_view::npos)
+    return "the password seems to be in UTF-16; convert it to UTF-8 without a byte order mark";
 
   const auto is_space = [](char c) { return std::isspace(static_cast<unsigned char>(c)) != 0; };
   if (is_space(password.back()) || password.ends_with("\u00A0"))

@@ -15,6 +15,7 @@ namespace redlock::redis {
 namespace {
 
 constexpr std::size_t kMaxPasswordBytes = 65'536;
+constexpr std::string_view kEmptyFirstLine = "the first line is empty; it must be the password";
 
 std::string first_line(std::string_view text) {
   std::string_view line = text.substr(0, text.find('\n'));
@@ -33,9 +34,11 @@ Result<std::string> from_file(const std::string& name) {
   if (!text.ok()) {
     return Error{fmt::format("the password file {}: {}", shown, text.error().message)};
   }
+  if (text.value().empty()) return Error{fmt::format("the password file {} is empty", shown)};
 
   std::string password = first_line(text.value());
-  if (password.empty()) return Error{fmt::format("the password file {} is empty", shown)};
+  if (password.empty())
+    return Error{fmt::format("the password file {}: {}", shown, kEmptyFirstLine)};
   return password;
 }
 
@@ -48,7 +51,9 @@ Result<std::string> from_command(const std::string& command) {
 
   std::string password = first_line(output->text);
   if (output->status != 0) return Error{"--password-command " + describe_exit(output->status)};
-  if (password.empty()) return Error{"--password-command printed nothing"};
+  if (output->text.empty()) return Error{"--password-command printed nothing"};
+  if (password.empty())
+    return Error{fmt::format("the output of --password-command: {}", kEmptyFirstLine)};
   if (password.size() > kMaxPasswordBytes)
     return Error{"--password-command printed more than 64 KiB"};
   return password;

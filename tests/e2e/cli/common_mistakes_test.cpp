@@ -148,7 +148,9 @@ TEST_CASE("a nested run explains that the outer run removed the password, and th
     const ProcessResult result = nested.run();
     CHECK_EXIT(result, exit_with(77));
     CHECK(contains(result.err, "the outer redlock-run removed"));
-    CHECK(contains(result.err, "use REDLOCK_RUN_PASSWORD_FILE or REDISCLI_AUTH"));
+    CHECK(contains(result.err, "in a file and set REDLOCK_RUN_PASSWORD_FILE to its path"));
+    CHECK(contains(result.err, "redlock-run-troubleshooting(7) for NOAUTH"));
+    CHECK(!contains(result.err, "REDISCLI_AUTH"));
     CHECK_EXIT(Launch(nested).env("REDISCLI_AUTH", "sesame").run(), exit_with(0));
     CHECK_EXIT(
         Launch(nested).env("REDLOCK_RUN_PASSWORD_FILE", dir.write("password", "sesame")).run(),

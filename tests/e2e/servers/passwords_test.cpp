@@ -51,6 +51,42 @@ TEST_CASE("--user and --password-file apply to URLs without credentials") {
   CHECK(contains(empty.err, "is empty"));
 }
 
+TEST_CASE("the error for a password on the second line says that the first line is empty") {
+  RedisServer server;
+  const TempDir dir;
+
+  for (const char* content : {"\nsesame\n", "\r\nsesame\r\n"}) {
+    const std::string file = dir.write("password", content);
+    for (const char* option : {"--password-file", "--sentinel-password-file"}) {
+      const ProcessResult result = redlock(server, {option, file, "job", "true"}).run();
+      CHECK_EXIT(result, exit_with(78));
+      CHECK_MESSAGE(contains(result.err, file + ": the first line is empty"), result.err);
+      CHECK(!contains(result.err, "sesame"));
+    }
+  }
+}
+
+TEST_CASE("a password file in UTF-16 is sent unchanged, and a rejection names the encoding") {
+  using std::string_literals::operator""s;
+  RedisServer server({.password = "pw"});
+  const TempDir dir;
+
+  // Little-endian and big-endian, then without a byte order mark, and without a zero byte.
+  for (const std::string& content :
+       {"\xFF\xFEp\0w\0\r\0\n\0"s, "\xFE\xFF\0p\0w\0\n"s, "p\0w\0"s, "\xFF\xFE\x3F\x04"s}) {
+    const Launch job =
+        redlock(server, {"--password-file", dir.write("password", content), "job", "true"});
+    const ProcessResult result = job.run();
+    CHECK_EXIT(result, exit_with(77));
+    CHECK_MESSAGE(contains(result.err, "WRONGPASS"), result.err);
+    CHECK_MESSAGE(contains(result.err, "UTF-16; convert it to UTF-8"), result.err);
+
+    const std::string first_line = content.substr(0, content.find('\n'));
+    REQUIRE(server.command({"ACL", "SETUSER", "default", ">" + first_line}).text == "OK");
+    CHECK_EXIT(job.run(), exit_with(0));
+  }
+}
+
 std::string percent_encoded(const std::string& text) {
   std::string encoded;
   for (const char c : text) {
@@ -180,6 +216,7 @@ TEST_CASE("a password command that fails, hangs or prints nothing causes exit st
       {"echo s3cret; exit 3", 77, "--password-command exited with status 3"},
       {"kill -9 $$", 77, "--password-command was killed by signal 9"},
       {"true", 77, "--password-command printed nothing"},
+      {"echo; echo s3cret", 77, "--password-command: the first line is empty"},
       {"sleep 60", 77, "no password within"},
       {"sleep 60 & wait", 77, "no password within"},
   };
