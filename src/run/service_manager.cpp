@@ -23,9 +23,8 @@ constexpr Duration kExtendInterval = Duration::seconds(10);
 /// Sent if the occurrence is done. Without READY=1, a Type=notify service fails even with status 0.
 constexpr const char* kAlreadyDone = "READY=1\nSTATUS=already done";
 
-/// The delay from COMMAND's exit to STOPPING=1. Most runs finish sooner and never send it, which
-/// matters in an ExecCondition, where it would stop the unit.
-constexpr Duration kStoppingDelay = Duration::seconds(1);
+/// The delay before COMMAND's exit is reported. Most runs finish sooner and need no extension.
+constexpr Duration kExitReportDelay = Duration::seconds(1);
 
 /// Whether `pid`, the value of a systemd variable, is unset or names this process. Always true for
 /// the init of a pid namespace, which may be given its pid in the outer namespace.
@@ -99,7 +98,7 @@ void ServiceManager::on_input(const core::RunInput& input, TimePoint now) {
     socket_.send(fmt::format("READY=1\nSTATUS={} the lock {}, COMMAND is running",
                              unlocked_ ? "could not acquire" : "holding", name_));
   } else if (std::holds_alternative<core::CommandEnded>(input)) {
-    send_stopping_at_ = now + kStoppingDelay;
+    report_exit_at_ = now + kExitReportDelay;
   } else if (std::holds_alternative<core::MaxRunReached>(input)) {
     send_stopping("--max-run exceeded, stopping COMMAND", now);
   } else if (std::holds_alternative<core::StopDeadlineReached>(input) ||
@@ -123,22 +122,28 @@ void ServiceManager::on_effect(const core::RunEffect& effect, TimePoint now) {
   }
 }
 
-void ServiceManager::extend_timeout(const std::string& fields, TimePoint now) {
-  extend_timeout_at_ = now + kExtendInterval;
+void ServiceManager::extend_timeout_once(const std::string& fields) const {
   const Duration span = std::max(kExtendInterval * 2, stop_time_ + kExtendInterval);
   socket_.send(fmt::format("{}EXTEND_TIMEOUT_USEC={}", fields, span.ns() / 1000));
+}
+
+void ServiceManager::extend_timeout_repeatedly(const std::string& fields, TimePoint now) {
+  extend_timeout_at_ = now + kExtendInterval;
+  extend_timeout_once(fields);
 }
 
 void ServiceManager::send_stopping(const std::string& status, TimePoint now) {
   if (stopping_) return;
   stopping_ = true;
-  extend_timeout("STOPPING=1\nSTATUS=" + status + "\n", now);
+  extend_timeout_repeatedly("STOPPING=1\nSTATUS=" + status + "\n", now);
 }
 
 void ServiceManager::tick(TimePoint now) {
-  if (send_stopping_at_ <= now) {
-    send_stopping_at_ = TimePoint::never();
-    send_stopping("COMMAND has ended", now);
+  // One extension leaves time to stop leftover processes and release the lock. Repeating it would
+  // disable the unit's timeouts for as long as a leftover process runs.
+  if (report_exit_at_ <= now) {
+    report_exit_at_ = TimePoint::never();
+    if (!stopping_) extend_timeout_once("STATUS=COMMAND has ended\n");
   }
 
   if (extend_timeout_at_ <= now) {
@@ -153,7 +158,7 @@ void ServiceManager::tick(TimePoint now) {
       }
       fields += '\n';
     }
-    extend_timeout(fields, now);
+    extend_timeout_repeatedly(fields, now);
   }
 
   // Send the keep-alive up to a quarter of the timeout early, to share a wakeup with other events.
@@ -164,7 +169,7 @@ void ServiceManager::tick(TimePoint now) {
 }
 
 TimePoint ServiceManager::wakeup() const {
-  return std::min({extend_timeout_at_, watchdog_at_, send_stopping_at_});
+  return std::min({extend_timeout_at_, watchdog_at_, report_exit_at_});
 }
 
 }  // namespace redlock::run

@@ -48,7 +48,10 @@ class ServiceManager {
   TimePoint wakeup() const;
 
  private:
-  void extend_timeout(const std::string& fields, TimePoint now);
+  void extend_timeout_once(const std::string& fields) const;
+  void extend_timeout_repeatedly(const std::string& fields, TimePoint now);
+  /// Call only if the run is stopping the job itself. After STOPPING=1, systemd deactivates the
+  /// whole unit, without sending SIGTERM or running ExecStop=.
   void send_stopping(const std::string& status, TimePoint now);
 
   const core::Run& run_;
@@ -63,8 +66,8 @@ class ServiceManager {
   /// STOPPING=1 has been sent; it cannot be revoked.
   bool stopping_ = false;
   TimePoint extend_timeout_at_ = TimePoint::never();
-  /// When to send STOPPING=1; set once COMMAND has exited.
-  TimePoint send_stopping_at_ = TimePoint::never();
+  /// When to report that COMMAND has exited.
+  TimePoint report_exit_at_ = TimePoint::never();
   Duration watchdog_;
   TimePoint watchdog_at_ = TimePoint::never();
 };

@@ -124,7 +124,7 @@ TEST_CASE("a newline in the lock name cannot inject a notification") {
 
 TEST_CASE("STOPPING is sent once with a timeout extension, but not for a forwarded signal") {
   const std::vector<core::RunInput> inputs{core::StopDeadlineReached{}, core::GuardDied{},
-                                           core::CommandEnded{}, core::MaxRunReached{}};
+                                           core::MaxRunReached{}};
   for (std::size_t i = 0; i <= inputs.size(); ++i) {
     CAPTURE(i);
     NotifyFixture fixture(options());
@@ -135,18 +135,44 @@ TEST_CASE("STOPPING is sent once with a timeout extension, but not for a forward
     CHECK(!contains(fixture.sent(), "STOPPING"));
     if (i < inputs.size()) fixture.input(inputs[i]);
     if (i == inputs.size()) fixture.effect(core::Lost{core::Loss::gone});
-    // After COMMAND's exit, STOPPING is delayed.
-    if (i == 2) CHECK(fixture.sent() == "");
-    fixture.wake_until(fixture.now + Duration::seconds(1));
     const std::string sent = fixture.sent();
     CHECK(contains(sent, "STOPPING=1\n"));
     CHECK(contains(sent, "EXTEND_TIMEOUT_USEC="));
+
+    // COMMAND's exit neither replaces the reason in the status nor ends the extensions.
     fixture.input(core::CommandEnded{});
-    CHECK(!contains(fixture.sent(), "STOPPING"));
-    // Leftover processes may run for a long time, so the timeout is extended repeatedly.
     fixture.wake_until(fixture.now + Duration::seconds(25));
-    CHECK(contains(fixture.sent(), "EXTEND_TIMEOUT_USEC="));
+    CHECK(fixture.sent() == "EXTEND_TIMEOUT_USEC=20000000|EXTEND_TIMEOUT_USEC=20000000|");
   }
+}
+
+TEST_CASE("COMMAND's exit extends the timeout only once, and does not send STOPPING") {
+  Config settings = options(Duration::infinite());
+  std::string microseconds;
+  SUBCASE("by 20 seconds") {
+    microseconds = "20000000";
+  }
+  SUBCASE("by enough for a long --kill-after") {
+    settings.lock.timing.kill_after = Duration::seconds(60);
+    settings.lock.timing.kill_margin = Duration::seconds(2);
+    microseconds = "72000000";
+  }
+  NotifyFixture fixture(settings);
+  fixture.input(core::Begin{});
+  fixture.input(core::Started{});
+  fixture.sent();
+
+  fixture.input(core::CommandEnded{});
+  fixture.wake_until(fixture.now + Duration::milliseconds(999));
+  CHECK(fixture.sent() == "");
+  fixture.wake_until(fixture.now + Duration::milliseconds(1));
+  CHECK(fixture.sent() == "STATUS=COMMAND has ended\nEXTEND_TIMEOUT_USEC=" + microseconds + "|");
+  fixture.wake_until(fixture.now + Duration::seconds(3600));
+  CHECK(fixture.sent() == "");
+
+  // --max-run also applies to leftover processes.
+  fixture.input(core::MaxRunReached{});
+  CHECK(contains(fixture.sent(), "STOPPING=1\n"));
 }
 
 TEST_CASE("watchdog notifications are sent in time and share existing wakeups") {
