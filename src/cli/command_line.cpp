@@ -39,10 +39,16 @@ std::string unescape(std::string arg) {
   return arg;
 }
 
-/// The message for an unknown option. It omits any attached value, which could be a password.
+/// The message for an escaped argument that starts with a dash, but matches no option.
 std::string unknown_option(const std::string& arg) {
-  const std::size_t name_size = arg.starts_with("--") ? arg.find('=') : 2;
-  const std::string name = unescape(arg).substr(0, name_size);
+  const std::string name = unescape(arg).substr(0, option_name_size(arg));
+  if (name == "--" && arg.starts_with("--")) return "-- and NAME must be separate arguments";
+  for (const Option& option : all_options()) {
+    if (!in_comma_list(name, option.names)) continue;
+    const char* const rest = option.value_name.empty() ? "the text after it" : "its value";
+    return name + " and " + rest + " must be separate arguments";
+  }
+
   if (const std::string_view error = flock_option_error(name); !error.empty()) {
     // In a word such as -status, the letter was not meant as an option of flock.
     const bool is_word = name.size() == 2 && arg.size() > 3 && !is_digit(arg[3]);
@@ -147,6 +153,10 @@ CommandLine parse_command_line(const std::vector<std::string>& args) {
     }
   }
   return line;
+}
+
+std::size_t option_name_size(std::string_view arg) {
+  return arg.starts_with("--") ? take_field(arg, "=: \t\n\v\f\r").size() : 2;
 }
 
 }  // namespace redlock::cli

@@ -1,8 +1,10 @@
 // Parses the command line with CLI11.
 #pragma once
 
+#include <cstddef>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "cli/option_table.h"
@@ -26,5 +28,9 @@ struct CommandLine {
 /// Splits `args` into options, NAME and further operands. Options end at NAME, unless an action
 /// precedes it. `--` makes the next argument an operand.
 CommandLine parse_command_line(const std::vector<std::string>& args);
+
+/// The length of the option name at the start of `arg`, including its dashes. A long name ends at
+/// `=`, `:` or white space. Errors show only the name, because the rest could contain a password.
+std::size_t option_name_size(std::string_view arg);
 
 }  // namespace redlock::cli

@@ -88,9 +88,9 @@ void check_misplaced_option(const CommandLine& line, const char* search_path) {
   const std::string& arg = line.rest.front();
   if (arg.size() < 2 || arg.front() != '-' || is_program(arg, search_path)) return;
 
-  // Show the option without an attached value, which could be a password.
-  const std::size_t name_size = arg.starts_with("--") ? arg.find('=') : 2;
-  const std::string option = arg.substr(0, name_size);
+  const std::string option = arg.substr(0, option_name_size(arg));
+  if (option == "--") fail("-- and COMMAND must be separate arguments");
+
   const bool name_missing = is_program(*line.name, search_path);
   fail(fmt::format("{} follows NAME '{}', but options go before NAME{}", option, *line.name,
                    name_missing ? "; is NAME missing?" : ""));

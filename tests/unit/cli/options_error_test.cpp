@@ -98,6 +98,8 @@ TEST_CASE("an unknown option is reported as typed, without its value") {
   const std::pair<Words, const char*> rows[] = {
       {{"--tll", "30s"}, "--tll"},
       {{"--tll=30s"}, "--tll"},
+      {{"--tll 30s"}, "--tll"},
+      {{"--tll:30s"}, "--tll"},
       {{"-Z"}, "-Z"},
       {{"-nZ"}, "-Z"},
       {{"-Z5"}, "-Z"},
@@ -117,6 +119,32 @@ TEST_CASE("an unknown option is reported as typed, without its value") {
     CHECK(contains(error.message, "unknown option " + name + ";"));
     CHECK(!contains(error.message, "30s"));
   }
+}
+
+TEST_CASE("only the name is shown of an option that shares an argument with its value") {
+  for (const std::string option :
+       {"--redis ", "--redis\t", "--redis\r\n", "--redis:", "--redis = "}) {
+    for (const char* const url : {"redis://:s3cretpw=@host", "redis://h:6379?password=s3@cret"}) {
+      const std::string arg = option + url;
+      CAPTURE(arg);
+      const UsageError before_name = usage_error({arg, "job", "true"});
+      CHECK(before_name.code == 64);
+      CHECK(before_name.message == "--redis and its value must be separate arguments");
+
+      const UsageError after_name = usage_error({"job", arg, "true"});
+      CHECK(after_name.code == 64);
+      CHECK(after_name.message == "--redis follows NAME 'job', but options go before NAME");
+    }
+  }
+}
+
+TEST_CASE("an alias, a flag or -- with more text in its argument gets the advice to split it") {
+  CHECK(option_error({"--timeout 5"}).message ==
+        "--timeout and its value must be separate arguments");
+  CHECK(option_error({"--quiet -r redis://:s3cretpw=@host"}).message ==
+        "--quiet and the text after it must be separate arguments");
+  CHECK(usage_error({"-- job", "true"}).message == "-- and NAME must be separate arguments");
+  CHECK(usage_error({"job", "-- true"}).message == "-- and COMMAND must be separate arguments");
 }
 
 TEST_CASE("a similar option is suggested for a typo") {
