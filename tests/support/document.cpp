@@ -15,8 +15,12 @@
 namespace redlock::test {
 namespace {
 
+std::size_t indent_of(const std::string& line) {
+  return std::min(line.find_first_not_of(' '), line.size());
+}
+
 std::string without_indent(const std::string& line) {
-  return line.substr(std::min(line.find_first_not_of(' '), line.size()));
+  return line.substr(indent_of(line));
 }
 
 bool is_variable_name(const std::string& word) {
@@ -214,6 +218,18 @@ std::string string_in(const std::string& block, const std::string& key) {
   REQUIRE_MESSAGE(strings.size() == 1,
                   "not exactly one string after '" << key << "' in: " << block);
   return strings.front();
+}
+
+std::string nested_in(const std::string& block, const std::string& text) {
+  const std::vector<std::string> lines = lines_of(block);
+  const auto parent = std::find(lines.begin(), lines.end(), line_in(block, text));
+  const auto first = parent + 1;
+
+  std::string nested;
+  for (auto line = first; line != lines.end() && indent_of(*line) > indent_of(*parent); ++line)
+    nested += line->substr(indent_of(*first)) + '\n';
+  REQUIRE_MESSAGE(!nested.empty(), "nothing is nested under '" << text << "' in: " << block);
+  return nested;
 }
 
 std::map<std::string, std::string> variables_in(const std::string& block) {

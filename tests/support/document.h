@@ -77,6 +77,9 @@ std::vector<std::string> steps_in(const std::string& block, const std::string& k
 std::vector<std::string> array_in(const std::string& block, const std::string& key);
 /// The only string in double quotes in value_in(); fails the test otherwise.
 std::string string_in(const std::string& block, const std::string& key);
+/// The lines that are nested under the only line of a YAML block that contains `text`, without the
+/// indentation of the first. Fails the test if there are none.
+std::string nested_in(const std::string& block, const std::string& text);
 /// The upper-case variables of a YAML block, written as "NAME: VALUE" or as a name and value pair.
 std::map<std::string, std::string> variables_in(const std::string& block);
 

@@ -67,7 +67,8 @@ TEST_CASE("the README's trial needs neither an installation nor a configuration 
   host.follow("install -D -t build/release redlock-run && rm /etc/redlock-run.conf");
 
   Launch trial = host.sandbox.shell(readme_block(" -r "));
-  const ProcessResult result = trial.env("REDISCLI_AUTH", host.sandbox.password()).run();
+  const std::string variable = code_span(kReadme, kWholePage, "_PASSWORD");
+  const ProcessResult result = trial.env(variable, host.sandbox.password()).run();
   CHECK_EXIT(result, exit_with(0));
   CHECK(result.out + result.err == "locked\n");
 }

@@ -32,16 +32,30 @@ void stop_container(const Run& container) {
   ::kill(init[0], SIGTERM);
 }
 
-/// The first container of `manifest`, with the variables of the documented Secret. Expands $(NAME)
-/// as Kubernetes does.
-Launch pod_container(const Sandbox& sandbox, const std::string& manifest) {
+/// Creates the file that `manifest` mounts from the documented Secret. It belongs to root and has
+/// mode 644, which are the defaults of Kubernetes.
+void mount_secret(const Sandbox& sandbox, const std::string& manifest) {
   const std::string secret = recipe("Kubernetes init container", "kind: Secret");
-  REQUIRE(value_in(manifest, "- secretRef: ") == "{name: " + value_in(secret, "name: ") + "}");
+  const std::string volume = nested_in(manifest, "volumes:");
+  const std::string mount = nested_in(manifest, "volumeMounts:");
+  REQUIRE(value_in(volume, "secretName: ") == value_in(secret, "name: "));
+  REQUIRE(value_in(mount, "- name: ") == value_in(volume, "- name: "));
+
+  const std::string content = nested_in(secret, " " + value_in(mount, "subPath: ") + ": |");
+  sandbox.write(value_in(mount, "mountPath: "), content, 0644);
+}
+
+/// The first container of `manifest`, with its mount and its variables. Expands $(NAME) as
+/// Kubernetes does.
+Launch pod_container(const Sandbox& sandbox, const std::string& manifest) {
+  REQUIRE_MESSAGE(!contains(manifest, "From:"), "envFrom and valueFrom are not simulated");
+  mount_secret(sandbox, manifest);
+
   std::vector<std::string> argv = array_in(manifest, "command: ");
   if (contains(manifest, " args: ")) {
     for (const std::string& argument : array_in(manifest, "args: ")) argv.push_back(argument);
   }
-  const std::map<std::string, std::string> variables = variables_in(secret + manifest);
+  const std::map<std::string, std::string> variables = variables_in(manifest);
   for (const auto& [name, value] : variables) {
     const std::string reference = "$(" + name + ")";
     for (std::string& argument : argv) {
@@ -168,6 +182,26 @@ TEST_CASE("Kubernetes: all init containers succeed after one has migrated the im
 
 std::string cron_job_manifest() {
   return recipe("Kubernetes CronJob in two clusters", "kind: CronJob");
+}
+
+TEST_CASE("Kubernetes: the job's redis-cli does not send the lock password to another server") {
+  SKIP_UNLESS(is_privileged());
+  Sandbox sandbox(kGroupMember);
+  sandbox.remove("/etc/redlock-run.conf");
+  RedisServer::Options without_password = sandbox.server_at("127.0.0.2");
+  without_password.password.clear();
+  RedisServer other(without_password);
+  for (const char* const job : {"/srv/migrate", "/srv/report"})
+    sandbox.write(job, "#!/bin/sh\nenv\nredis-cli -h 127.0.0.2 INCR jobs\n", 0755);
+
+  for (const std::string& manifest :
+       {recipe("Kubernetes init container", "initContainers:"), cron_job_manifest()}) {
+    const ProcessResult result = pod_container(sandbox, manifest).run();
+    CHECK_EXIT(result, exit_with(0));
+    CHECK(!contains(result.out, sandbox.password()));
+  }
+  CHECK(other.get("jobs") == "2");
+  CHECK(other.calls("auth") == 0);
 }
 
 TEST_CASE("Kubernetes: the CronJob's schedule and zone match, and the zone needs no tzdata") {
