@@ -335,5 +335,23 @@ TEST_CASE("GitLab: a retry repeats the step only after a failure; a new pipeline
   CHECK(sandbox.ran().ends_with("\n40\ntest\n"));
 }
 
+TEST_CASE("CI matrix: with the documented IDs, each job publishes once") {
+  SKIP_UNLESS(is_privileged());
+  for (const std::string variable : {"CI_PIPELINE_ID", "GITHUB_RUN_ID"}) {
+    CAPTURE(variable);
+    const Sandbox sandbox(kGroupMember);
+    sandbox.write("/srv/publish.sh", "#!/bin/sh\necho $ARCH >> /srv/ran\n", 0755);
+    const std::string step =
+        replace_all(value_in(recipe("GitLab CI/CD", "--once-for"), "- redlock-run "),
+                    "\"$CI_PIPELINE_ID\"", code_span(kRecipesPage, "GitLab CI/CD", variable + "-"));
+
+    for (const char* const arch : {"amd64", "arm64", "amd64"}) {
+      Launch job = sandbox.shell("redlock-run " + replace_all(step, "${{ matrix.arch }}", arch));
+      CHECK_EXIT(job.env(variable, "7").env("ARCH", arch).run(), exit_with(0));
+    }
+    CHECK(sandbox.ran() == "amd64\narm64\n");
+  }
+}
+
 }  // namespace
 }  // namespace redlock::test
