@@ -45,7 +45,7 @@ class Sandbox {
   Launch launch(const std::vector<std::string>& argv) const;
   Launch shell(const std::string& script) const { return launch({"sh", "-c", script}); }
 
-  /// Writes a file in /etc, /srv or /usr/local.
+  /// Writes a file in /etc, /srv or /usr/local, or a new file in /usr/sbin.
   void write(const std::string& path, const std::string& content, int mode = 0644) const;
   void remove(const std::string& path) const;
   std::string read(const std::string& path) const { return read_file(dir_.path() + path); }

@@ -219,6 +219,28 @@ TEST_CASE("every crontab line for a scheduled job uses -q, --schedule and -c, an
   CHECK(seen >= 10);
 }
 
+TEST_CASE("every crontab example sets the same PATH, which has the system directories") {
+  const std::string expected = value_in(guide("A first job", "PATH="), "PATH=");
+  for (const char* const directory : {"/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin",
+                                      "/sbin", "/bin", "/snap/bin"}) {
+    CHECK_MESSAGE(contains(":" + expected + ":", fmt::format(":{}:", directory)),
+                  std::string(directory));
+  }
+
+  // A value in a crontab, Ansible or whenever. Shell scripts extend $PATH, and do not match.
+  const std::regex setting(R"(\bPATH(?:=|, .*["'])(/[^\s"'`]*))");
+  int seen = 0;
+  for (const std::string& path : user_documents()) {
+    for (const std::string& line : lines_of(source_text(path))) {
+      std::smatch match;
+      if (!std::regex_search(line, match, setting)) continue;
+      ++seen;
+      CHECK_MESSAGE(match.str(1) == expected, path);
+    }
+  }
+  CHECK(seen >= 10);
+}
+
 TEST_CASE("the manual mentions CONFIG REWRITE only to advise against it") {
   for (const std::string& path : user_documents()) {
     const std::string text = replace_all(source_text(path), "Do not use `CONFIG REWRITE`", "");

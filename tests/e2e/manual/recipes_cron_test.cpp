@@ -69,6 +69,20 @@ TEST_CASE("the introductory crontab runs once each night, and the other host lea
   CHECK(sandbox.mail() == "");
 }
 
+TEST_CASE("below the documented PATH, jobs with and without a lock find a program in /usr/sbin") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("cron", "cron"));
+  Sandbox sandbox("root");
+  sandbox.install_stub("/usr/sbin/admin-tool");
+  sandbox.write("/srv/report", "#!/bin/sh\nadmin-tool\n", 0755);
+  const std::string crontab = readme_block(kNightlyLine) + "30 2 * * * admin-tool\n";
+
+  run_cron(sandbox, crontab, NightlyZones().first_night(), 2);
+  REQUIRE(sandbox.mail() == "");
+  CHECK(contains(sandbox.ran(), "nightly: admin-tool\n"));
+  CHECK(wait_until([&] { return contains(sandbox.ran(), "no lock: admin-tool\n"); }));
+}
+
 TEST_CASE("three hosts run the introductory job once and without mail after a restart of Redis") {
   SKIP_UNLESS(is_privileged());
   SKIP_UNLESS(has_program("cron", "cron"));
