@@ -401,6 +401,103 @@ TEST_CASE("existing timer: a host that fails its condition leaves the run to the
   CHECK(timer.sandbox.read("/srv/log") == "daemon: cleanup --expired\n");
 }
 
+/// The only code span that contains `text` in the instructions for an existing timer.
+std::string timer_advice(const std::string& text) {
+  return code_span(kConvertPage, "Convert a systemd timer", text);
+}
+
+TEST_CASE("existing timer: dependent work inside the job runs once, and only after a success") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("systemctl", "systemd"));
+  const CleanupTimer timer;
+  const Sandbox& sandbox = timer.sandbox;
+  write_files(sandbox, replace_all(timer.blocks.drop_in, "-- /usr/local/bin/cleanup --expired",
+                                   timer_advice("prune")));
+  sandbox.write("/usr/local/bin/backup", "#!/bin/sh\n[ -e /srv/repaired ]\n", 0755);
+  sandbox.install_stub("/usr/local/bin/prune");
+  const SystemdHost first(sandbox);
+  const SystemdHost second(sandbox);
+
+  CHECK_EXIT(first.shell("systemctl start app-cleanup").run(), exit_with(1));
+  second.systemctl("start app-cleanup");
+  CHECK(sandbox.ran() == "");
+
+  sandbox.write("/srv/repaired", "");
+  CHECK_EXIT(sandbox.shell("redlock-run --yes --forget app-cleanup").run(), exit_with(0));
+  first.systemctl("start app-cleanup");
+  second.systemctl("start app-cleanup");
+  CHECK(sandbox.ran() == "app-cleanup: prune\n");
+}
+
+/// Gives the original unit KillMode=process, and adapts the drop-in as the manual says, except for
+/// a shorter grace period.
+void keep_kill_mode_process(const CleanupTimer& timer) {
+  const std::string unit = "/usr/local/lib/systemd/system/" + kCleanupService;
+  timer.sandbox.write(unit, timer.sandbox.read(unit) + "KillMode=process\n");
+
+  const std::string options = replace_all(timer_advice("--leftover"), "-k 5s", "-k 1s");
+  const std::string drop_in = replace_all(timer.blocks.drop_in, timer_advice("=mixed"), "");
+  write_files(timer.sandbox, replace_all(drop_in, "-E 0", "-E 0 " + options));
+}
+
+TEST_CASE("existing timer: with KillMode=process, background processes finish without the lock") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("systemctl", "systemd"));
+  CleanupTimer timer;
+  Sandbox& sandbox = timer.sandbox;
+  keep_kill_mode_process(timer);
+  sandbox.write("/usr/local/bin/cleanup", "#!/bin/sh\nsetsid worker &\nnohup worker &\n", 0755);
+  sandbox.write("/usr/local/bin/worker",
+                "#!/bin/sh\nuntil [ -e /srv/go ]; do sleep 0.02; done\necho done >> /srv/log\n",
+                0755);
+  const SystemdHost host(sandbox);
+
+  host.systemctl("start app-cleanup");
+  CHECK(!sandbox.server().exists("lock:app-cleanup"));
+
+  sandbox.write("/srv/go", "");
+  CHECK(wait_until([&] { return sandbox.read("/srv/log") == "done\ndone\n"; }));
+}
+
+TEST_CASE("existing timer: with KillMode=process, a stopped job does not outlive its lock") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("systemctl", "systemd"));
+  CleanupTimer timer;
+  Sandbox& sandbox = timer.sandbox;
+  keep_kill_mode_process(timer);
+  // TERM ends only the shell, so its foreground command becomes a leftover process.
+  sandbox.write("/usr/local/bin/cleanup", "#!/bin/sh\nworker && notify\n", 0755);
+  sandbox.write("/usr/local/bin/worker",
+                "#!/bin/sh\ntrap '' TERM\necho $$ > /srv/pid\nexec sleep 900\n", 0755);
+  const SystemdHost host(sandbox);
+  const Launch find_worker = host.shell("kill -0 $(cat /srv/pid)");
+  host.systemctl("start --no-block app-cleanup");
+  REQUIRE(wait_until([&] { return find_worker.run().termination == exit_with(0); }));
+
+  host.systemctl("stop app-cleanup");
+  CHECK(!sandbox.server().exists("lock:app-cleanup"));
+  CHECK_EXIT(find_worker.run(), exit_with(1));
+}
+
+TEST_CASE("existing timer: each instance of a template unit runs on one host") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("systemctl", "systemd"));
+  const Sandbox sandbox("root");
+  const std::string unit = "backup@.service";
+  sandbox.write("/etc/systemd/system/" + unit, "[Service]\nType=oneshot\nExecStart=cleanup\n");
+  const std::string drop_in = replace_all(ExistingTimerRecipe().drop_in, kCleanupService, unit);
+  write_files(sandbox, replace_all(drop_in, "app-cleanup", timer_advice("-%i")));
+  set_zone(sandbox, unit, NightlyZones(kTimerHour).first_morning());
+  sandbox.install_stub("/usr/local/bin/cleanup");
+  const SystemdHost hosts[] = {SystemdHost(sandbox), SystemdHost(sandbox)};
+
+  for (const SystemdHost& host : hosts) {
+    host.systemctl("start backup@db");
+    host.systemctl("start backup@mail");
+  }
+  CHECK(sandbox.ran() == "backup-db: cleanup [--expired]\nbackup-mail: cleanup [--expired]\n");
+}
+
 /// Waits until `unit` has failed for good, after three attempts and no others.
 void check_failed_after_retries(const Sandbox& sandbox, const std::string& unit) {
   sandbox.write(drop_in_path(unit, "z-quick"), "[Service]\nRestartSec=100ms\n");
