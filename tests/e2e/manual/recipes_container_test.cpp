@@ -219,25 +219,63 @@ TEST_CASE("Kubernetes: the CronJob's schedule and zone match, and the zone needs
   CHECK_EXIT(pod.env("CRON_TZ", "CET-1CEST,M3.5.0,M10.5.0/3").run(), exit_with(0));
 }
 
-TEST_CASE(
-    "Kubernetes: the CronJob accepts the documented grace periods, and its job can lock too") {
+/// `manifest` with `option` and the value that the notes on the CronJob give it.
+std::string with_advised_option(const std::string& manifest, const std::string& option) {
+  const std::string wait = R"("-w", "2h")";
+  const std::string advice =
+      code_span(kRecipesPage, "Kubernetes CronJob in two clusters", '"' + option + '"');
+  REQUIRE(contains(manifest, wait));
+  return replace_all(manifest, wait, wait + ", " + advice);
+}
+
+TEST_CASE("Kubernetes: the Secret gives the CronJob a TTL of five minutes, also with -k") {
+  SKIP_UNLESS(is_privileged());
+  Sandbox sandbox(kGroupMember);
+  sandbox.remove("/etc/redlock-run.conf");
+  sandbox.write("/srv/report", "#!/bin/sh\ntouch started\nexec sleep 600\n", 0755);
+  std::string manifest;
+  SUBCASE("without -k") {
+    manifest = cron_job_manifest();
+  }
+  SUBCASE("with -k") {
+    manifest = with_advised_option(cron_job_manifest(), "-k");
+  }
+
+  Run pod = pod_container(sandbox, manifest).start();
+  pod.run_until([&] { return sandbox.exists("/srv/started"); });
+  CHECK(sandbox.server().pttl("lock:report") > 4 * 60'000);
+  CHECK(sandbox.server().pttl("lock:report") <= 5 * 60'000);
+}
+
+TEST_CASE("Kubernetes: -k requires --ttl if the CronJob runs every minute, but not every two") {
+  SKIP_UNLESS(is_privileged());
+  Sandbox sandbox(kGroupMember);
+  sandbox.remove("/etc/redlock-run.conf");
+  sandbox.install_stub("/srv/report");
+  std::string manifest = with_advised_option(cron_job_manifest(), "-k");
+
+  SUBCASE("every two minutes") {
+    manifest = replace_all(manifest, "30 2 * * *", "*/2 * * * *");
+  }
+  SUBCASE("every minute") {
+    manifest = replace_all(manifest, "30 2 * * *", "* * * * *");
+    CHECK_EXIT(pod_container(sandbox, manifest).run(), exit_with(78));
+    manifest = with_advised_option(manifest, "--ttl");
+  }
+
+  CHECK_EXIT(pod_container(sandbox, manifest).run(), exit_with(0));
+  CHECK(sandbox.ran() == "report: report\n");
+}
+
+TEST_CASE("Kubernetes: the CronJob's command can take a nested lock") {
   SKIP_UNLESS(is_privileged());
   Sandbox sandbox(kGroupMember);
   sandbox.remove("/etc/redlock-run.conf");
   sandbox.install_stub("/srv/report.real");
   sandbox.write("/srv/report", conversion("Locking a whole script", "redlock-run "), 0755);
-  const std::string zone = NightlyZones().first_night();
-  const auto with_options = [&](const std::string& options) {
-    const std::string last = R"("-w", "2h")";
-    return pod_container(sandbox, replace_all(cron_job_manifest(), last, last + ", " + options))
-        .env("CRON_TZ", zone)
-        .run();
-  };
-  const std::string longer = R"("-k", "25s", "--ttl", "90s")";
-  CHECK(contains(source_text(kRecipesPage), longer));
-  CHECK_EXIT(with_options(R"("-k", "16s")"), exit_with(78));
-  CHECK_EXIT(with_options(R"("-k", "15s")"), exit_with(0));
-  CHECK_EXIT(with_options(longer), exit_with(0));
+
+  CHECK_EXIT(pod_container(sandbox, with_advised_option(cron_job_manifest(), "-k")).run(),
+             exit_with(0));
   CHECK(sandbox.ran() == "import-lock: report.real\n");
 }
 
