@@ -199,6 +199,28 @@ TEST_CASE("the forms that the manual warns about hide a failure, and their repla
     check_status(replacement, 1);
 }
 
+TEST_CASE("the documented output filter keeps the job's status, even if it removes every line") {
+  SKIP_UNLESS(is_privileged());
+  const Sandbox sandbox(kGroupMember);
+  const std::string pipeline =
+      replace_all(code_span(kConvertPage, "Does status 0 mean that the work is done?", "job | "),
+                  "PATTERN", "routine");
+  const auto run_filtered = [&](const std::string& script) {
+    sandbox.write("/usr/local/bin/job", "#!/bin/sh\n" + script, 0755);
+    return sandbox.shell("redlock-run job -c 'set -o pipefail; " + pipeline + "'")
+        .env("SHELL", "/bin/bash")
+        .run();
+  };
+
+  const ProcessResult success = run_filtered("echo routine\n");
+  CHECK_EXIT(success, exit_with(0));
+  CHECK(success.out == "");
+
+  const ProcessResult failure = run_filtered("echo routine\necho disk full\nexit 3\n");
+  CHECK_EXIT(failure, exit_with(3));
+  CHECK(failure.out == "disk full\n");
+}
+
 TEST_CASE("dispatcher: one host starts it each minute, although an earlier task still runs") {
   SKIP_UNLESS(is_privileged());
   Sandbox sandbox(kGroupMember);
