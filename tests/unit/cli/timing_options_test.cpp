@@ -75,6 +75,12 @@ TEST_CASE("explicit timeouts must fit into the TTL that auto selects") {
   CHECK(usage_error({"--ttl", "auto", "-k", "1m", "job", "true"}).code == config::kExitConfig);
 }
 
+TEST_CASE("without auto, a scheduled run allows a grace period of 15 s, but not 16 s") {
+  CHECK(ttl_seconds({"-k", "15s", "--schedule", "@daily"}) == 30);
+  CHECK(usage_error({"-k", "16s", "--schedule", "@daily", "job", "true"}).code ==
+        config::kExitConfig);
+}
+
 TEST_CASE("auto is recommended only instead of the default, and only for a longer TTL that works") {
   CHECK(lock_of({"--schedule", "@daily"}).auto_timing);
   for (const Words& args : {Words{},
