@@ -286,6 +286,60 @@ TEST_CASE("CI: a server in the background does not keep the step from ending") {
   }
 }
 
+/// Installs a server, and returns the lines of a script that start it as documented and wait until
+/// it is ready. The server exits after one request.
+std::string install_ci_server(const Sandbox& sandbox) {
+  sandbox.write("/srv/server",
+                "#!/bin/sh\ntouch listening\n"
+                "timeout 60 sh -c 'until [ -e request ]; do sleep 0.02; done' && touch reply\n",
+                0755);
+  return replace_all(code_span(kRecipesPage, "CI pipelines", "server >"), "server", "./server") +
+         "\nuntil [ -e listening ]; do sleep 0.02; done\n";
+}
+
+bool ci_server_replies(const Sandbox& sandbox) {
+  sandbox.write("/srv/request", "");
+  return wait_until([&] { return sandbox.exists("/srv/reply"); });
+}
+
+TEST_CASE("CI: a server that is started as documented outlives the step") {
+  SKIP_UNLESS(is_privileged());
+  for (const bool github : {true, false}) {
+    CAPTURE(github);
+    const CiRunner runner(kGroupMember);
+    runner.set_deployment(install_ci_server(runner.sandbox));
+
+    CHECK_EXIT(runner.deployment(github).run(), exit_with(0));
+    CHECK(ci_server_replies(runner.sandbox));
+  }
+}
+
+TEST_CASE("CI: a canceled step that has started a server cleans up before the next run starts") {
+  SKIP_UNLESS(is_privileged());
+  for (const bool github : {true, false}) {
+    CAPTURE(github);
+    CiRunner runner(kGroupMember);
+    Sandbox& sandbox = runner.sandbox;
+    sandbox.write("/srv/migrate",
+                  "#!/bin/sh\ntrap 'sleep 1 && echo cleanup >> ran; exit 1' INT TERM\n"
+                  "echo begin >> ran\nwhile :; do sleep 0.1; done\n",
+                  0755);
+    // deploy.sh has no trap, so TERM ends it while its command is still running.
+    runner.set_deployment("[ ! -e ran ] || exit 0\n" + install_ci_server(sandbox) +
+                          "./migrate && true\n");
+    const Launch pipeline = runner.deployment(github);
+    Run canceled = pipeline.start();
+    canceled.run_until([&] { return !sandbox.ran().empty(); });
+    Run next = pipeline.start();
+    next.run_until([&] { return sandbox.server().exists("{lock:deploy-production}:waiters"); });
+
+    cancel_pipeline(canceled, github);
+    CHECK_EXIT(next.wait(), exit_with(0));
+    CHECK(sandbox.ran() == "begin\ncleanup\ndeploy-production: verify.sh\n");
+    CHECK(ci_server_replies(sandbox));
+  }
+}
+
 TEST_CASE("pool: no two runs get the same machine, and a slot can be locked for maintenance") {
   SKIP_UNLESS(is_privileged());
   Sandbox sandbox(kGroupMember);

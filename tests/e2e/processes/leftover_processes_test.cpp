@@ -2,8 +2,11 @@
 #include <doctest/doctest.h>
 #include <signal.h>
 
+#include <iterator>
+#include <regex>
 #include <sstream>
 
+#include "support/document.h"
 #include "support/job_log.h"
 #include "support/lock_run.h"
 #include "support/process.h"
@@ -43,8 +46,8 @@ TEST_CASE("wait (default): the lock stays held, and the leftovers are listed aft
     CHECK(wait_until([&run] { return !run.err().empty(); }));
     CHECK(contains(run.err(), "COMMAND has ended, but processes that it started still run: pid "));
     CHECK(contains(run.err(),
-                   "; holding the lock until they exit; use --leftover release for a server that "
-                   "was started on purpose, or --leftover kill to stop them\n"));
+                   "; holding the lock until they exit; use --leftover release -k 5s for a server "
+                   "that was started on purpose, or --leftover kill to stop them\n"));
     for (const pid_t pid : job.pids()) CHECK(contains(run.err(), std::to_string(pid)));
     CHECK(holds_for(milliseconds(1'200), [&] { return job.server.exists(kJobKey); }));
     job.kill_all();
@@ -206,6 +209,52 @@ TEST_CASE("release: the lock is released immediately with a message, and leftove
   REQUIRE(job.pids().size() == 1);
   CHECK(is_running(job.pids().front()));
   CHECK(only_records_left(job.server));
+  job.kill_all();
+}
+
+/// The options that the message about leftovers advises for a server.
+std::string advised_release_options() {
+  JobWithLeftovers job;
+  Run run = job.start({}, {"orphan"});
+  run.run_until([&run] { return run.err().ends_with('\n'); });
+  job.kill_all();
+
+  const std::string message = run.wait().err;
+  std::smatch match;
+  REQUIRE_MESSAGE(std::regex_search(message, match, std::regex("use (.+) for a server")), message);
+  return match.str(1);
+}
+
+TEST_CASE("release: the advised options keep the lock during a cleanup, and let a server run") {
+  const std::string advice = advised_release_options();
+  for (const std::string& page : {kReferencePage, kTroubleshootingPage})
+    CHECK(code_span(page, kWholePage, "--leftover release") == advice);
+  std::istringstream words(advice);
+  const std::vector<std::string> options(std::istream_iterator<std::string>(words), {});
+
+  JobWithLeftovers job;
+  const std::string events = job.dir.file("events");
+  job.dir.write("step",
+                "#!/bin/sh\ntrap 'sleep 1; echo cleanup >> events; exit 1' TERM\n"
+                "echo begin >> events\nwhile :; do sleep 0.1; done\n",
+                0755);
+  Run stopped = redlock(job.server, options)
+                    .args({"job", "-c", "./step && true"})
+                    .cwd(job.dir.path())
+                    .start();
+  stopped.run_until([&] { return exists(events); });
+  Run next = redlock(job.server, {"-w", "1m", "job", "-c", "echo next >> " + events}).start();
+  next.run_until([&] { return job.server.exists("{lock:job}:waiters"); });
+
+  // TERM ends the shell at once, so the step becomes a leftover process.
+  stopped.signal(SIGTERM);
+  CHECK_EXIT(stopped.wait(), killed_by(SIGTERM));
+  CHECK_EXIT(next.wait(), exit_with(0));
+  CHECK(read_file(events) == "begin\ncleanup\nnext\n");
+
+  Run finished = job.start(options, {"orphan"});
+  CHECK_EXIT(finished.wait(), exit_with(11));
+  CHECK(is_running(job.pids().at(0)));
   job.kill_all();
 }
 
