@@ -35,7 +35,8 @@ TEST_CASE("every recipe has a test") {
       // recipes_cron_test.cpp
       "Healthchecks and other ping services",
       // recipes_systemd_test.cpp
-      "Convert a systemd timer", "systemd timer", "Retries with systemd", "Leader election",
+      "Convert a systemd timer", "Units with several Exec lines", "systemd timer",
+      "Retries with systemd", "Leader election",
       // convert_script_test.cpp
       "Locking one command", "Locking a whole script", "Locking part of a script",
       // recipes_ci_test.cpp

@@ -48,7 +48,7 @@ struct TimerRecipe {
 struct ExistingTimerRecipe {
   std::string units = conversion("Convert a systemd timer", "# /usr/lib/systemd/system/");
   std::string drop_in = conversion("Convert a systemd timer", "one-host.conf");
-  std::string several_commands = conversion("Convert a systemd timer", "ExecStartPre=");
+  std::string several_commands = conversion("Units with several Exec lines", "ExecStartPre=");
   std::string retries = recipe("Retries with systemd", "Restart=on-failure");
 };
 
@@ -346,10 +346,7 @@ class CleanupTimer {
   }
 
   /// Adds `lines` to the section [Service] of the drop-in.
-  void add(const std::string& lines) const {
-    const std::string path = drop_in_path(kCleanupService, "one-host");
-    sandbox.write(path, file_in(blocks.drop_in, path) + "\n" + lines);
-  }
+  void add(const std::string& lines) const { write_files(sandbox, blocks.drop_in + "\n" + lines); }
 
   const ExistingTimerRecipe blocks;
   Sandbox sandbox{"root"};
@@ -377,6 +374,18 @@ TEST_CASE("existing timer: three hosts catch up once, after the server has retur
   CHECK_SAFETY(sandbox.read("/srv/log") == "daemon: cleanup --expired\n");
 }
 
+TEST_CASE("existing timer: one host runs the job, even if override.conf sets ExecStart=") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("systemctl", "systemd"));
+  const CleanupTimer timer;
+  timer.sandbox.write(drop_in_path(kCleanupService, "override"),
+                      "[Service]\nExecStart=\nExecStart=/usr/local/bin/cleanup --expired\n");
+  const SystemdHost hosts[] = {SystemdHost(timer.sandbox), SystemdHost(timer.sandbox)};
+
+  for (const SystemdHost& host : hosts) host.systemctl("start app-cleanup");
+  CHECK_SAFETY(timer.sandbox.read("/srv/log") == "daemon: cleanup --expired\n");
+}
+
 TEST_CASE("existing timer: several Exec lines run on one host, and a failure is overdue") {
   SKIP_UNLESS(is_privileged());
   SKIP_UNLESS(has_program("systemctl", "systemd"));
@@ -398,6 +407,51 @@ TEST_CASE("existing timer: several Exec lines run on one host, and a failure is 
   sandbox.write("/srv/broken", "");
   CHECK_EXIT(first.shell("systemctl start app-cleanup").run(), exit_with(1));
   CHECK(contains(monitor.run().out, "app-cleanup: overdue"));
+}
+
+TEST_CASE("existing timer: a cleanup from ExecStopPost= runs once, however the job ends") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("systemctl", "systemd"));
+  const CleanupTimer timer;
+  const Sandbox& sandbox = timer.sandbox;
+  const std::string command = code_span(kConvertPage, "Units with several Exec lines", "-c 'undo");
+  write_files(sandbox, replace_all(timer.blocks.drop_in, "-- /usr/local/bin/cleanup --expired",
+                                   replace_all(command, "command", "unmount --all")));
+  sandbox.install_stub("/usr/local/bin/unmount");
+  sandbox.write("/usr/local/bin/job",
+                "#!/bin/sh\ncd /srv\ntouch started\n"
+                "until [ -s status ]; do sleep 0.02; done\nexit $(cat status)\n",
+                0755);
+  const SystemdHost host(sandbox);
+  Run start = host.shell("systemctl start app-cleanup").start();
+  start.run_until([&] { return sandbox.exists("/srv/started"); });
+  CHECK(sandbox.ran() == "");
+
+  SUBCASE("success") {
+    sandbox.write("/srv/status", "0");
+    CHECK_EXIT(start.wait(), exit_with(0));
+  }
+  SUBCASE("failure") {
+    sandbox.write("/srv/status", "3");
+    CHECK_EXIT(start.wait(), exit_with(1));
+    CHECK(host.property(kCleanupService, "ExecMainStatus") == "3");
+  }
+  SUBCASE("timeout") {
+    // The timeout is set only now, so that it cannot expire before the job has started.
+    const std::string drop_in = drop_in_path(kCleanupService, "timeout");
+    sandbox.write(drop_in, "[Service]\nTimeoutStartSec=1ms\n");
+    host.systemctl("daemon-reload");
+    CHECK_EXIT(start.wait(), exit_with(1));
+    CHECK(host.property(kCleanupService, "Result") == "timeout");
+    sandbox.remove(drop_in);
+  }
+  SUBCASE("stop") {
+    host.systemctl("stop app-cleanup");
+  }
+
+  const SystemdHost second(sandbox);
+  second.systemctl("start app-cleanup");
+  CHECK(sandbox.ran() == "app-cleanup: unmount [--all]\n");
 }
 
 TEST_CASE("existing timer: a host that fails its condition leaves the run to the primary") {
@@ -517,7 +571,7 @@ TEST_CASE("existing timer: each instance of a template unit runs on one host") {
 
 /// Waits until `unit` has failed for good, after three attempts and no others.
 void check_failed_after_retries(const Sandbox& sandbox, const std::string& unit) {
-  sandbox.write(drop_in_path(unit, "z-quick"), "[Service]\nRestartSec=100ms\n");
+  sandbox.write(drop_in_path(unit, "zzz-quick"), "[Service]\nRestartSec=100ms\n");
   const SystemdHost hosts[] = {SystemdHost(sandbox), SystemdHost(sandbox)};
   for (const SystemdHost& host : hosts) host.systemctl("start --no-block " + unit);
   for (const SystemdHost& host : hosts) {
