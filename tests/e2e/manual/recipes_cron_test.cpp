@@ -115,6 +115,25 @@ TEST_CASE("a copied line with the same name causes a mail in the second night") 
   CHECK(contains(sandbox.mail(), "two jobs share this NAME"));
 }
 
+TEST_CASE("the monitor sends mail from a crontab that discards the mail of its jobs") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("cron", "cron"));
+  for (const std::string& monitor :
+       {readme_block("--remind 12h"), guide("Monitor the jobs", "--remind 12h")}) {
+    CAPTURE(monitor);
+    Sandbox sandbox(kGroupMember);
+    const std::string zone = NightlyZones().first_morning();
+    Launch job = sandbox.shell("redlock-run --schedule '30 2 * * *' nightly false");
+    CHECK_EXIT(job.env("TZ", zone).run(), exit_with(1));
+
+    run_cron(sandbox, with_path("MAILTO=\"\"\n30 2 * * * echo routine\n" + monitor), zone, 1);
+    const std::string mail = sandbox.mail();
+    CHECK(contains(mail, "\nTo: ops@example.com\n"));
+    CHECK(contains(mail, "nightly: " + phrase::kOverdueBy));
+    CHECK(!contains(mail, "routine"));
+  }
+}
+
 TEST_CASE("converted lines keep their quotes, % and input, and record a failure in a pipeline") {
   SKIP_UNLESS(is_privileged());
   SKIP_UNLESS(has_program("cron", "cron"));
@@ -142,12 +161,12 @@ TEST_CASE("a private dump stays private when it is replaced") {
   for (const std::string program : {"dump", "dump-db"})
     sandbox.write("/usr/local/bin/" + program, "#!/bin/sh\necho rows\n", 0755);
   const std::string crontab = conversion("Does status 0 mean that the work is done?", "pipefail");
-  const std::string shell = value_in(crontab, "SHELL=");
+  const std::string pipeline = code_span(kLimitsPage, "Stopping a job", "db.gz");
 
-  for (const std::string& command :
-       {value_in(crontab, "30 2 * * * "), code_span(kLimitsPage, "Stopping a job", "db.gz")}) {
+  for (const Launch& dump : {sandbox.shell(value_in(crontab, "30 2 * * * ")),
+                             sandbox.launch({"bash", "-c", pipeline})}) {
     sandbox.write("/srv/db.gz", "", 0600);
-    CHECK_EXIT(sandbox.launch({shell, "-c", command}).env("SHELL", shell).run(), exit_with(0));
+    CHECK_EXIT(dump.run(), exit_with(0));
     CHECK(sandbox.shell("zcat db.gz; stat -c %a db.gz").run().out == "rows\n600\n");
   }
 }
@@ -207,9 +226,7 @@ TEST_CASE("the documented output filter keeps the job's status, even if it remov
                   "PATTERN", "routine");
   const auto run_filtered = [&](const std::string& script) {
     sandbox.write("/usr/local/bin/job", "#!/bin/sh\n" + script, 0755);
-    return sandbox.shell("redlock-run job -c 'set -o pipefail; " + pipeline + "'")
-        .env("SHELL", "/bin/bash")
-        .run();
+    return sandbox.shell("redlock-run job -- bash -c 'set -o pipefail; " + pipeline + "'").run();
   };
 
   const ProcessResult success = run_filtered("echo routine\n");
