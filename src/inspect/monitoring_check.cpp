@@ -45,12 +45,22 @@ std::string no_success_text(const job::RunHistory& history, Duration within) {
                      format_duration(*history.success_age));
 }
 
-/// The Alert::since of a job that has had a problem since `since`, and has needed a success by
-/// `deadline`. A run that lasts too long is the same problem each time, even if it then succeeds.
-std::optional<WallTime> problem_start(const job::Job& job, WallTime since, WallTime deadline) {
+/// Whether a listed run has succeeded after at least half the time of `running`. A run that has
+/// exited with 0 after a signal does not count, because it may have hung until then.
+bool has_usual_duration(const job::Run& running, const job::RunHistory& history) {
+  return std::ranges::any_of(history.runs, [&running](const job::Run& run) {
+    return run.is_success() && run.forwarded_signal == 0 &&
+           running.age <= run.took.value_or(Duration()) * 2;
+  });
+}
+
+/// Identifies the problem of a job that has had one since `since`, and has needed a success by
+/// `deadline`. All long runs of a usual duration are one problem. Any other may hang, and is new.
+ProblemId identify_problem(const job::Job& job, WallTime since, WallTime deadline) {
   const job::Run* const running = job.history.running();
-  if (running != nullptr && running->started < deadline) return std::nullopt;
-  return since;
+  if (running == nullptr || running->started >= deadline) return {.since = since};
+  if (has_usual_duration(*running, job.history)) return {.is_long_run = true};
+  return {.since = running->started, .is_long_run = true};
 }
 
 }  // namespace
@@ -87,7 +97,7 @@ void MonitoringCheck::add_within(const job::Job& job) {
   const std::string text = with_semicolons(
       {no_success_text(job.history, within), running_text(job), last_run_text(job), pause});
   const WallTime success = job.last_success().value_or(kEpoch);
-  add_line(job, code, text, problem_start(job, success, success + whole_seconds(within)));
+  add_line(job, code, text, identify_problem(job, success, success + whole_seconds(within)));
 }
 
 void MonitoringCheck::add_overdue(const job::Job& job) {
@@ -126,20 +136,22 @@ void MonitoringCheck::add_overdue(const job::Job& job) {
   const WallTime since = std::max(job.schedule->due, job.last_success().value_or(kEpoch));
   const std::string text = with_semicolons({overdue_text(job), due, running_text(job),
                                             last_run_text(job), pause, alternation_text(job)});
-  add_line(job, kExitCheckFailed, text, problem_start(job, since, job.schedule->due));
+  add_line(job, kExitCheckFailed, text, identify_problem(job, since, job.schedule->due));
 }
 
 void MonitoringCheck::add_line(const job::Job& job, int code, const std::string& text,
-                               std::optional<WallTime> since) {
+                               const ProblemId& problem) {
   if (code_ == 0 || code == kExitCheckFailed) code_ = code;
   if (config_.output.json || (code == 0 && config_.output.log_level == LogLevel::error)) return;
 
-  // A line without `since` gets a topic of its own, so that no earlier failure suppresses it.
-  const std::string topic = code == 0 ? "" : fmt::format("status {} {}", code, since > kEpoch);
+  // A long run, or a problem without a known start, gets another topic, so that no earlier failure
+  // suppresses it. The topics must not change, because all versions share their notices.
+  const bool is_dated_failure = problem.since > kEpoch && !problem.is_long_run;
+  const std::string topic = code == 0 ? "" : fmt::format("status {} {}", code, is_dated_failure);
   alerts_.push_back({.text = printable(job.name) + ": " + text,
                      .topic = topic,
                      .job = job.key,
-                     .since = since,
+                     .since = problem.since,
                      .is_result = true});
 }
 

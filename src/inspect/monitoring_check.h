@@ -13,6 +13,14 @@
 
 namespace redlock::inspect {
 
+/// How --remind tells a job's problem from an earlier one with the same exit status.
+struct ProblemId {
+  /// See Alert::since.
+  std::optional<WallTime> since = {};
+  /// A run lasts too long, as opposed to a failed or missed run.
+  bool is_long_run = false;
+};
+
 /// Collects the results of the check that `config` selects.
 class MonitoringCheck {
  public:
@@ -35,7 +43,7 @@ class MonitoringCheck {
   void add_within(const job::Job& job);
   void add_overdue(const job::Job& job);
   void add_line(const job::Job& job, int code, const std::string& text,
-                std::optional<WallTime> since = {});
+                const ProblemId& problem = {});
   void add_summary(const job::Problems& problems, Log& log);
 
   const config::Config& config_;

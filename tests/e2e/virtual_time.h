@@ -46,14 +46,18 @@ class VirtualTime {
     }
   }
 
-  /// Makes the current run of the job `name` end at the time of its release. It measures its
-  /// duration with a clock that does not advance, so it would seem to end right after its start.
-  void end_run_at_release(const std::string& name) const {
-    const char* const script = R"(
-      local text = redis.call('GET', KEYS[1]):gsub(' %d+ %- running', ' 99999999999999 - running')
-      return redis.call('SET', KEYS[1], text, 'KEEPTTL'))";
-    for (RedisServer* server : servers_)
-      server->command({"EVAL", script, "1", "{lock:" + name + "}:history{}:fence"});
+  /// Gives the run of the job `name` that has just ended its virtual duration in the history. A run
+  /// measures its duration with a clock that does not advance, so it records only the real one.
+  /// A server that is down is left out.
+  void record_virtual_duration(const std::string& name) const {
+    const Args command{"EVAL", kExtendLastRun, "1", "{lock:" + name + "}:history{}:fence"};
+    // One server of a quorum may execute the release only after the run has exited.
+    for (RedisServer* server : servers_) {
+      REQUIRE(wait_until([&] {
+        const Reply reply = server->command(command);
+        return reply.text == "OK" || reply.kind == Reply::Kind::none;
+      }));
+    }
   }
 
   /// Starts one of the servers again, without its data. It must have been stopped or killed.
@@ -95,6 +99,17 @@ class VirtualTime {
       local is_lock = key:find('^lock:') and not tostring(redis.pcall('GET', key)):find('^paused')
       if ttl > 0 and not is_lock then redis.call('PEXPIRE', key, ('%.0f'):format(ttl - step)) end
     end)";
+
+  /// Moves the end of the first entry of a history to the time of its last update, which is that of
+  /// the release; see "History" in src/store/README.md. Returns nil if the entry has no end yet.
+  static constexpr const char* kExtendLastRun = R"(
+    local now, fence, success, count, run, ended, took, rest =
+      redis.call('GET', KEYS[1]):match('^(%d+) (%d+) (%d+) (%d+)\n(%S+) (%d+) (%d+) (.*)')
+    if not now then return end
+    if rest:find('^success') then success = now end
+    local text = ('%s %s %s %s\n%s %s %.0f %s'):format(
+      now, fence, success, count, run, now, took + now - ended, rest)
+    return redis.call('SET', KEYS[1], text, 'KEEPTTL'))";
 
   /// Forbids TIME, because the server's clock cannot advance and a run would report the difference.
   static void hide_clock(RedisServer& server) {

@@ -2,6 +2,7 @@
 // this version have stored.
 #include <doctest/doctest.h>
 
+#include <csignal>
 #include <cstdint>
 #include <nlohmann/json.hpp>
 #include <string>
@@ -110,6 +111,33 @@ TEST_CASE("versions since 1.2.0 together report a problem once per interval of -
     CHECK(report(second).starts_with("job: " +
                                      wording_of(second, phrase::kOverdueBy, "overdue by ")));
     CHECK(report(first) == "");
+  }
+}
+
+TEST_CASE("versions since 1.2.0 together send one mail for each hang") {
+  SKIP_UNLESS(has_released());
+  for (const auto& [first, second] : pairs_since(Version::format4_extended)) {
+    INFO(name_of(first), " before ", name_of(second));
+    RedisServer server;
+    VirtualTime time(server);
+    for (const std::int64_t start : {kHour, 5 * kHour}) {
+      time.advance_to(start - kHour);
+      CHECK_EXIT(time.run({"--schedule", "30 * * * *", "job", "true"}), exit_with(0));
+      time.advance_to(start);
+      Run hung = time.launch({"--ttl", "1h", "--schedule", "30 * * * *", "job", "-c",
+                              "echo on; sleep 1000"})
+                     .start();
+      hung.run_until([&hung] { return !hung.out().empty(); });
+
+      time.advance_to(start + 2 * kHour);
+      std::string mail;
+      for (const Version version : {first, second, first})
+        mail += time.launch(kCheck, program_of(version)).run().out;
+      CHECK_MESSAGE(lines_of(mail).size() == 1, mail);
+
+      hung.signal(SIGTERM);
+      CHECK_EXIT(hung.wait(), killed_by(SIGTERM));
+    }
   }
 }
 

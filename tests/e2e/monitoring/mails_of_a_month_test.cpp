@@ -244,9 +244,11 @@ class Fleet {
   }
 
   void finish_long_run() {
-    time().end_run_at_release("sync");
+    // The time must advance before the release.
+    const VirtualTime& advanced = time();
     long_run_input_.reset();
     CHECK_EXIT(long_run_->wait(), exit_with(0));
+    advanced.record_virtual_duration("sync");
     receive(Reporter::runs, long_run_->wait());
     long_run_.reset();
   }

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <csignal>
 #include <cstdint>
 #include <ctime>
 #include <map>
@@ -32,6 +33,8 @@ constexpr std::int64_t kDay = VirtualTime::kDay;
 const std::string kDaily = "30 2 * * *";
 const std::string kMonthly = "30 2 7 * *";
 const std::string kEveryMinute = "* * * * *";
+const std::string kFiveMinutes = "*/5 * * * *";
+const Args kCheckOptions{"--overdue", "--within"};
 /// The check that the manual recommends.
 const Args kCheck{"-q", "--history", "--overdue", "15m", "--remind", "12h"};
 const std::string kNoState =
@@ -59,13 +62,19 @@ void cron(const VirtualTime& time, const std::string& name, const std::string& s
   CHECK(result.out + result.err == "");
 }
 
-/// Returns once the job is running. It succeeds when `input.writer` is closed.
-Run start_long_run(const VirtualTime& time, const std::string& schedule, const Pipe& input) {
-  Run run = time.launch({"-q", "--ttl", "1h", "--schedule", schedule, "job", "-c", "echo on; cat"})
+/// Returns once the job is running `script`, which by default succeeds when `input.writer` is
+/// closed.
+Run start_job(const VirtualTime& time, const Args& options, const Pipe& input,
+              const std::string& script = "echo on; cat") {
+  Run run = time.launch(options + Args{"-q", "--ttl", "1h", "job", "-c", script})
                 .descriptor(0, input.reader.get())
                 .start();
   run.run_until([&run] { return !run.out().empty(); });
   return run;
+}
+
+Run start_long_run(const VirtualTime& time, const std::string& schedule, const Pipe& input) {
+  return start_job(time, {"--schedule", schedule}, input);
 }
 
 /// Runs a cron line on two hosts, at `seconds` after the start. Both must exit with `status`.
@@ -224,13 +233,13 @@ TEST_CASE("each failure of an hourly job that fails every other time is a new pr
 TEST_CASE("further failures without a success are the same problem") {
   RedisServer server;
   VirtualTime time(server);
-  cron(time, "job", "*/5 * * * *", 1);
+  cron(time, "job", kFiveMinutes, 1);
   install_check(time);
   std::size_t mails = 0;
   // There are more failures than the history and the occurrence record keep.
   for (std::int64_t now = 20 * kMinute; now < 8 * kHour; now += 5 * kMinute) {
     time.advance_to(now);
-    cron(time, "job", "*/5 * * * *", 1);
+    cron(time, "job", kFiveMinutes, 1);
     if (is_full_size() || now % kHour == 20 * kMinute) {
       mails += mails_at(time, now + kMinute, 1).size();
     }
@@ -332,8 +341,8 @@ TEST_CASE("a five-minute job that takes six minutes causes two mails a day") {
     for (std::int64_t start = 0; start < kDay; start += 50 * kMinute) {
       time.advance_to(start);
       Pipe input;
-      Run run = start_long_run(time, "*/5 * * * *", input);
-      for (const std::string& mail : skips_at(time, start + 5 * kMinute, "*/5 * * * *")) {
+      Run run = start_long_run(time, kFiveMinutes, input);
+      for (const std::string& mail : skips_at(time, start + 5 * kMinute, kFiveMinutes)) {
         CHECK(contains(mail, kBlocked));
         mailed.push_back(start / kMinute);
       }
@@ -346,30 +355,168 @@ TEST_CASE("a five-minute job that takes six minutes causes two mails a day") {
   }
 }
 
+/// A five-minute job that has just succeeded, and its check with `option` and a limit of 15
+/// minutes.
+struct MonitoredJob {
+  explicit MonitoredJob(const std::string& option)
+      : check{"-q", "--history", option, "15m", "--remind", "12h"} {
+    run_at(0);
+    install_check(time, check);
+  }
+
+  void run_at(std::int64_t seconds, int status = 0) {
+    time.advance_to(seconds);
+    cron(time, "job", kFiveMinutes, status);
+  }
+
+  /// The number of mails of a check at `seconds`, at which the job must be running and late.
+  std::size_t count_mails_at(std::int64_t seconds) {
+    const Mails mails = mails_at(time, seconds, 1, check);
+    for (const std::string& mail : mails) CHECK(contains(mail, "; running on "));
+    return mails.size();
+  }
+
+  /// Runs the job for 46 minutes, with success. Returns the number of mails after 30 of them.
+  std::size_t overrun_at(std::int64_t start) {
+    time.advance_to(start);
+    Pipe input;
+    Run run = start_long_run(time, kFiveMinutes, input);
+    const std::size_t mails = count_mails_at(start + 30 * kMinute);
+
+    time.advance_to(start + 46 * kMinute);
+    input.writer.reset();
+    CHECK_EXIT(run.wait(), exit_with(0));
+    time.record_virtual_duration("job");
+    return mails;
+  }
+
+  RedisServer server;
+  VirtualTime time{server};
+  const Args check;
+};
+
 TEST_CASE("a job that outlasts the tolerance in every run is one problem for the check") {
-  for (const std::string& option : all_or_sample(Args{"--overdue", "--within"}, 1)) {
+  for (const std::string& option : all_or_sample(kCheckOptions, 1)) {
     CAPTURE(option);
-    const Args line{"-q", "--history", option, "15m", "--remind", "12h"};
-    RedisServer server;
-    VirtualTime time(server);
-    cron(time, "job", "*/5 * * * *");
-    install_check(time, line);
+    MonitoredJob job(option);
     std::vector<std::int64_t> mailed;
-    for (std::int64_t start = 5 * kMinute; start < kDay; start += 50 * kMinute) {
-      time.advance_to(start);
-      Pipe input;
-      Run run = start_long_run(time, "*/5 * * * *", input);
-      for (const std::string& mail : mails_at(time, start + 30 * kMinute, 1, line)) {
-        CHECK(contains(mail, "; running on "));
-        mailed.push_back(start / kMinute);
-      }
-      time.advance_to(start + 46 * kMinute);
-      time.end_run_at_release("job");
-      input.writer.reset();
-      CHECK_EXIT(run.wait(), exit_with(0));
-    }
+    for (std::int64_t start = 5 * kMinute; start < kDay; start += 50 * kMinute)
+      mailed.insert(mailed.end(), job.overrun_at(start), start / kMinute);
     CHECK(mailed == std::vector<std::int64_t>{5, 755});
   }
+}
+
+TEST_CASE("long runs that succeed are one problem, even with a brief failure between them") {
+  for (const std::string& option : all_or_sample(kCheckOptions, 1)) {
+    CAPTURE(option);
+    MonitoredJob job(option);
+    std::vector<std::int64_t> mailed;
+    for (std::int64_t start = 5 * kMinute; start < kDay; start += 130 * kMinute) {
+      mailed.insert(mailed.end(), job.overrun_at(start), start / kMinute);
+      job.run_at(start + 120 * kMinute, 1);
+      job.run_at(start + 125 * kMinute);
+    }
+    CHECK(mailed == std::vector<std::int64_t>{5, 785});
+  }
+}
+
+TEST_CASE("a long run is a new problem once the previous one has left the history") {
+  MonitoredJob job("--overdue");
+  CHECK(job.overrun_at(5 * kMinute) == 1);
+  for (std::int64_t i = 0; i < 20; ++i) job.run_at(kHour + i * 5 * kMinute);
+  CHECK(job.overrun_at(160 * kMinute) == 1);
+}
+
+TEST_CASE("after a long success, a hang is reported once it has lasted twice as long") {
+  for (const std::string& option : kCheckOptions) {
+    CAPTURE(option);
+    MonitoredJob job(option);
+    CHECK(job.overrun_at(5 * kMinute) == 1);
+
+    job.time.advance_to(55 * kMinute);
+    const Pipe input;
+    const Run hung = start_long_run(job.time, kFiveMinutes, input);
+    CHECK(job.count_mails_at((55 + 88) * kMinute) == 0);
+    CHECK(job.count_mails_at((55 + 96) * kMinute) == 1);
+    CHECK(job.count_mails_at((55 + 120) * kMinute) == 0);
+  }
+}
+
+/// Ends a hung run in one of the ways that the manual describes.
+void end_hang(MonitoredJob& job, Run& run, const std::string& way) {
+  if (way == "--break") CHECK_EXIT(job.time.run({"--break", "job", "--yes"}), exit_with(0));
+  if (way == "--break" || way == "kill -9") {
+    run.signal(SIGKILL);
+    CHECK_EXIT(run.wait(), killed_by(SIGKILL));
+    job.server.del(kJobKey);
+    return;
+  }
+
+  run.signal(SIGTERM);
+  CHECK_EXIT(run.wait(), way == "handler" ? exit_with(0) : killed_by(SIGTERM));
+  job.time.record_virtual_duration("job");
+  if (way == "--pause") CHECK_EXIT(job.time.run({"--pause", "1s", "job"}), exit_with(0));
+}
+
+TEST_CASE("each hang causes one mail, however the previous one has ended") {
+  for (const std::string& option : kCheckOptions) {
+    for (const std::string way : {"kill", "kill -9", "--break", "handler", "--pause"}) {
+      CAPTURE(option);
+      CAPTURE(way);
+      MonitoredJob job(option);
+      const std::string trap = way == "handler" ? "trap 'exit 0' TERM; " : "";
+      for (const std::int64_t start : {5 * kMinute, 3 * kHour + 5 * kMinute}) {
+        job.time.advance_to(start);
+        const Pipe input;
+        Run hung =
+            start_job(job.time, {"--schedule", kFiveMinutes}, input, trap + "echo on; read line");
+        CHECK(job.count_mails_at(start + 30 * kMinute) == 1);
+        CHECK(job.count_mails_at(start + 45 * kMinute) == 0);
+        end_hang(job, hung, way);
+
+        job.time.advance_to(start + 175 * kMinute);
+        CHECK_EXIT(job.time.run({"--schedule", kFiveMinutes, "job", "true"}), exit_with(0));
+      }
+    }
+  }
+}
+
+TEST_CASE("a retry that hangs after an earlier hang causes one mail") {
+  for (const std::string& option : kCheckOptions) {
+    CAPTURE(option);
+    MonitoredJob job(option);
+    const Args retried{"--schedule", kFiveMinutes, "--attempts", "2"};
+    for (const std::int64_t start : {5 * kMinute, 3 * kHour + 5 * kMinute}) {
+      job.time.advance_to(start);
+      CHECK_EXIT(job.time.run(retried + Args{"job", "false"}), exit_with(1));
+
+      job.time.advance_to(start + kMinute);
+      const Pipe input;
+      Run hung = start_job(job.time, retried, input);
+      CHECK(job.count_mails_at(start + 30 * kMinute) == 1);
+      CHECK(job.count_mails_at(start + 45 * kMinute) == 0);
+      end_hang(job, hung, "kill");
+      job.run_at(start + 175 * kMinute);
+    }
+  }
+}
+
+TEST_CASE("a hung slot is one problem for --within, even if the runs in another slot fail") {
+  RedisServer server;
+  VirtualTime time(server);
+  const Args line{"-q", "--history", "--within", "15m", "--remind", "12h"};
+  CHECK_EXIT(time.run({"--slots", "2", "job", "true"}), exit_with(0));
+  install_check(time, line);
+
+  const Pipe input;
+  const Run hung = start_job(time, {"--slots", "2"}, input);
+  std::vector<std::int64_t> mailed;
+  for (std::int64_t hour = 1; hour < 15; ++hour) {
+    time.advance_to(hour * kHour);
+    CHECK_EXIT(time.run({"--slots", "2", "job", "false"}), exit_with(1));
+    mailed.insert(mailed.end(), mails_at(time, hour * kHour + kMinute, 1, line).size(), hour);
+  }
+  CHECK(mailed == std::vector<std::int64_t>{1, 13});
 }
 
 TEST_CASE("runs that are too late are also reported twice a day, for each job") {
