@@ -12,6 +12,13 @@ void AttemptReplies::add_vote(const LeaseContext& context, const CompletedReques
     answer.previous_run->age = answer.previous_run->age - (context.now - began_);
 }
 
+void AttemptReplies::mark_replied(const CompletedRequest& reply) {
+  Answer& answer = answers_[reply.server];
+  answer.has_replied = true;
+  answer.is_unavailable = reply.code() == ReplyCode::failed || reply.code() == ReplyCode::unknown ||
+                          reply.code() == ReplyCode::below_min_uptime;
+}
+
 bool AttemptReplies::has_replied(const LeaseContext& context, std::size_t server,
                                  ReplyCode code) const {
   return has_replied(server) && context.servers[server].report().reply_code == code;
@@ -34,6 +41,11 @@ std::size_t AttemptReplies::usable_count(const LeaseContext& context) const {
   return context.count([&](std::size_t i) {
     return !has_replied(i) || !is_permanent_error(context.servers[i].report().reply_code);
   });
+}
+
+bool AttemptReplies::lacks_servers(const LeaseContext& context) const {
+  const auto is_unavailable = [this](std::size_t i) { return answers_[i].is_unavailable; };
+  return context.count(is_unavailable) >= context.blocking_count();
 }
 
 std::size_t AttemptReplies::free_count() const {

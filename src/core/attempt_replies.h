@@ -15,8 +15,8 @@ class AttemptReplies {
 
   /// Counts a reply to an acquire of this attempt that has arrived during the vote.
   void add_vote(const LeaseContext& context, const CompletedRequest& reply);
-  /// Records that no further reply is expected from `server`.
-  void mark_replied(std::size_t server) { answers_[server].has_replied = true; }
+  /// Records that no further reply is expected from the server of `reply`.
+  void mark_replied(const CompletedRequest& reply);
   /// Stores the starts of the occurrence that `server` has reported.
   void add_starts(std::size_t server, const Starts& starts) { answers_[server].starts = starts; }
 
@@ -33,6 +33,9 @@ class AttemptReplies {
   std::size_t outstanding_count(const LeaseContext& context) const;
   /// How many servers have not replied with a permanent error.
   std::size_t usable_count(const LeaseContext& context) const;
+  /// Whether so many servers have failed, or are below the minimum uptime, that no slot could have
+  /// been granted. A later reply, such as an error of the wait queue, does not change the result.
+  bool lacks_servers(const LeaseContext& context) const;
   /// How many servers had no other holder: they have replied `granted` or `finished`.
   std::size_t free_count() const;
   /// How many servers have reported the starts of the occurrence, and the union of those starts.
@@ -61,6 +64,7 @@ class AttemptReplies {
  private:
   struct Answer {
     bool has_replied = false;
+    bool is_unavailable = false;          ///< see lacks_servers()
     bool was_free = false;                ///< it had no other holder
     std::optional<PastRun> previous_run;  ///< its age is as of `began_`
     std::optional<Starts> starts;

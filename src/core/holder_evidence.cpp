@@ -19,7 +19,7 @@ void HolderEvidence::observe(const LeaseContext& context, const AttemptReplies& 
 }
 
 void HolderEvidence::confirm(const LeaseContext& context, const AttemptReplies& replies) {
-  if (replies.max_holder_count(context) < context.quorum()) return;
+  if (!replies.is_held_by_other(context)) return;
 
   std::vector<TimePoint> times;
   for (std::size_t i = 0; i < context.servers.size(); ++i) {
@@ -32,7 +32,7 @@ void HolderEvidence::confirm(const LeaseContext& context, const AttemptReplies& 
   // The evidence is as old as the oldest reply that is needed for a quorum.
   std::ranges::sort(times, std::greater());
   confirmed_at_ = std::max(confirmed_at_, times[context.quorum() - 1]);
-  if (replies.is_held_by_other(context)) first_held_at_ = std::min(first_held_at_, context.now);
+  first_held_at_ = std::min(first_held_at_, context.now);
 }
 
 void HolderEvidence::prefer_confirmed() {
@@ -75,7 +75,7 @@ Refusal HolderEvidence::conclude(const LeaseContext& context, const AttemptRepli
                            !latest_->may_be_held(end);
 
   // Report a recently confirmed holder even after a split vote: the lock was only changing hands.
-  if (is_recent && !has_expired) return was_held() ? Refusal::held : Refusal::contended;
+  if (is_recent && !has_expired) return Refusal::held;
   const bool is_stale = refusal == Refusal::held || refusal == Refusal::contended;
   return is_stale ? Refusal::unavailable : refusal;
 }

@@ -1,8 +1,9 @@
 // Decides which reason a run reports when its time is up: another holder, or the lack of servers.
 // It remembers what the attempts have seen of other holders, and when.
 //
-// Invariant: the result is `held` or `contended` only if a quorum has reported one holder, or a
-// pause, just before the end of the wait, and no attempt has failed for lack of servers since.
+// Invariant: the result is `held` only if a quorum has reported one holder for every slot, or a
+// pause, just before the end of the wait, and the last attempt has not failed for lack of servers.
+// It is never `contended`.
 #pragma once
 
 #include "core/attempt_replies.h"
@@ -16,7 +17,7 @@ class HolderEvidence {
   /// Makes `report` the latest(), unless most servers disagree about the holder or a pause.
   void observe(const LeaseContext& context, const AttemptReplies& replies,
                const ServerReport& report);
-  /// If a quorum in `replies` reports the same holder, stores that holder and when it was seen.
+  /// If `replies` show that the lock is held, in all slots, stores the holder and when it was seen.
   void confirm(const LeaseContext& context, const AttemptReplies& replies);
   /// Replaces latest() with the holder that a quorum has confirmed, if latest() is empty or is a
   /// pause that only a minority has reported.

@@ -61,6 +61,9 @@ std::uint32_t Lease::choose_slot() const {
   if (config().slots == 1) return 0;
   if (current_.backoff && current_.backoff->notified_slot())
     return *current_.backoff->notified_slot() % config().slots;
+
+  // Keep the slot during an outage. Another one may be held, and that reply would hide the error.
+  if (current_.replies.lacks_servers(context_)) return slot_of(context_.attempt, config().slots);
   return current_.replies.best_slot(context_);
 }
 
@@ -90,7 +93,7 @@ void Lease::on_acquire_reply(const CompletedRequest& reply) {
   if (!is_current) return;
 
   context_.record_reply(reply);
-  current_.replies.mark_replied(reply.server);
+  current_.replies.mark_replied(reply);
   if (state_ == State::holding) current_.renewal.on_restore_reply(context_, current_.keys, reply);
 
   if (state_ != State::acquiring) return;
@@ -177,7 +180,7 @@ void Lease::give_up(Refusal why) {
   if (why == Refusal::misconfigured && config().joins_outer_lease) why = Refusal::not_joined;
   if (why == Refusal::unavailable) why = explain_lasting_outage(context_);
   // Make last_held() the confirmed holder, which the report of a dropped occurrence names.
-  if (why == Refusal::held || why == Refusal::contended) evidence_.prefer_confirmed();
+  if (why == Refusal::held) evidence_.prefer_confirmed();
 
   const std::optional<ServerReport>& report = last_held();
   context_.effects.emplace_back(GaveUp{.why = why,
@@ -320,7 +323,7 @@ void Lease::on_release_reply(const CompletedRequest& reply) {
   // Count a failed release of our previous slot as the server's vote, since it gets no acquire.
   if (state_ == State::acquiring && !is_release_executed(reply.code()) &&
       has_other_slot(reply.server))
-    current_.replies.mark_replied(reply.server);
+    current_.replies.mark_replied(reply);
 
   if (state_ != State::rolling_back || reply.outcome.holder.token.empty()) return;
   // Update the report from the reply, which names the holder and is newer than the last attempt.

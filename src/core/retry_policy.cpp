@@ -144,7 +144,7 @@ NextStep RetryPolicy::decide(const LeaseContext& context, const AttemptReplies& 
   }
 
   const Refusal why = evidence.conclude(context, replies, refusal_, give_up_at_);
-  const bool is_conclusive = (why == Refusal::held || why == Refusal::contended) && !awaits_start;
+  const bool is_conclusive = why == Refusal::held && !awaits_start;
   const bool may_continue = (waits_ || may_retry()) && context.now < outage_deadline_;
   if (is_conclusive || !may_continue) return why;
 

@@ -20,8 +20,8 @@ constexpr Duration kHangupWindow = Duration::seconds(10);
 Ending ending_of(const GaveUp& gave_up) {
   switch (gave_up.why) {
     case Refusal::held:
-    case Refusal::contended:
       return gave_up.paused ? Ending::paused : Ending::held;
+    case Refusal::contended:
     case Refusal::unconfirmed:
     case Refusal::split:
     case Refusal::unavailable:

@@ -128,8 +128,7 @@ void AcquireLogger::on(const core::StartDeclined&, TimePoint) {
 void AcquireLogger::on(const core::GaveUp& gave_up, TimePoint now) {
   progress_.clear_status_line();
   switch (gave_up.why) {
-    case core::Refusal::held:
-    case core::Refusal::contended: {
+    case core::Refusal::held: {
       // Leave the error for a dropped occurrence to IncidentFinder, so that only one run logs it.
       if (!gave_up.paused && drops_occurrence(config_.lock, run_.lease(), {core::Ending::held})) {
         if (config_.lock.wait > Duration())
@@ -167,6 +166,7 @@ void AcquireLogger::on(const core::GaveUp& gave_up, TimePoint now) {
                       timeout_prefix(now), core::quorum_of(servers_.size()), servers_.size(),
                       reasons_.of_refusal(true, now), describe_holder(now)));
       break;
+    case core::Refusal::contended:
     case core::Refusal::unavailable:
       log_unavailable(now);
       break;

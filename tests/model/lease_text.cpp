@@ -177,7 +177,8 @@ std::string LeaseText::server(const core::Lease& lease, std::size_t node) {
   const core::Lease::CurrentAttempt& current = lease.current_;
   const auto& [report, id, up, suspect, pending, pending_release, retry_at, may_have_key,
                key_attempt, may_have_start, in_history, in_queue] = lease.context_.servers[node];
-  const auto& [replied, was_free, previous_run, starts] = current.replies.answers_[node];
+  const auto& [replied, unavailable, was_free, previous_run, starts] =
+      current.replies.answers_[node];
   const auto& [holds, lost_key, foreign, has_start, counter, end, confirmed, missing] =
       current.keys[node];
   const auto& [renewed_in, healed_in, errors] = current.renewal.progress_[node];
@@ -228,7 +229,7 @@ std::string LeaseText::server(const core::Lease& lease, std::size_t node) {
   }
   RR_ASSERT(id.empty() && !duplicate_of && !uptime_hidden && slots.empty());  // not modelled
   if (votes_count(state)) {
-    write_flags(text, {replied, overdue});
+    write_flags(text, {replied, unavailable, overdue});
     if (replied) write_enum(text, reply_code);
     if (replied && reply_code == core::ReplyCode::held) {
       text += holder_id + ' ';

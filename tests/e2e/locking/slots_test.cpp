@@ -144,5 +144,59 @@ TEST_CASE("finding all slots held takes one request, regardless of the number of
   CHECK(server.script_calls() == 1);
 }
 
+/// Holds three of the four slots of each of several jobs, on a server that must accept writes.
+std::vector<std::string> hold_three_slots(RedisServer& server) {
+  std::vector<std::string> names;
+  for (int job = 0; job < 12; ++job) {
+    names.push_back("job" + std::to_string(job));
+    for (const char* const slot : {"#1", "#2", "#3"})
+      server.set_px("lock:" + names.back() + slot, "somebody", 600'000);
+  }
+  return names;
+}
+
+/// Each run begins with a random slot, so there are several. They do not share a lock.
+void check_all_unavailable(const Launch& launch, const std::vector<std::string>& names,
+                           const std::string& cause) {
+  std::vector<Run> runs;
+  for (const std::string& name : names)
+    runs.push_back(Launch(launch).args({"-q", "--slots", "4", "-w", "1s", name, "true"}).start());
+  for (Run& run : runs) {
+    CHECK_EXIT(run.wait(), exit_with(69));
+    CHECK_MESSAGE(contains(run.err(), cause), run.err());
+  }
+}
+
+TEST_CASE("if the server cannot grant the free slot, every run reports the cause") {
+  RedisServer server;
+  const std::vector<std::string> names = hold_three_slots(server);
+  SUBCASE("maxmemory") {
+    server.command({"CONFIG", "SET", "maxmemory", "1"});
+    check_all_unavailable(redlock(server, {}), names, "OOM command not allowed");
+  }
+  SUBCASE("min-replicas-to-write") {
+    server.command({"CONFIG", "SET", "min-replicas-to-write", "1"});
+    check_all_unavailable(redlock(server, {}), names, "NOREPLICAS");
+  }
+  SUBCASE("--min-uptime") {
+    check_all_unavailable(redlock(server, {"--min-uptime", "1d"}), names,
+                          "--min-uptime excludes it");
+  }
+  SUBCASE("--wait-replicas") {
+    check_all_unavailable(redlock(server, {"--wait-replicas", "1"}), names, "only 0 of 1 replicas");
+  }
+}
+
+TEST_CASE("if a leftover key blocks the free slot, every run names the server that is down") {
+  Quorum quorum(3);
+  hold_three_slots(quorum[0]);
+  const std::vector<std::string> names = hold_three_slots(quorum[1]);
+  for (const std::string& name : names)
+    quorum[1].set_px("lock:" + name + "#4", "leftover", 600'000);
+  quorum[2].stop();
+  check_all_unavailable(redlock(quorum.arguments()), names,
+                        quorum[2].name() + ": connection refused");
+}
+
 }  // namespace
 }  // namespace redlock::test

@@ -1,4 +1,6 @@
 // A lock with several slots: slot selection, the held result, and cleanup when changing slots.
+#include <functional>
+
 #include "support/lease_driver.h"
 
 namespace redlock::test {
@@ -71,20 +73,112 @@ TEST_CASE("the second request is for a free slot") {
   }
 }
 
-TEST_CASE("an error on the free slot is reported instead of held") {
-  LeaseDriver d(slots_config());
-  core::LeaseEffects effects = d.begin();
-  while (!only<GaveUp>(effects)) {
-    if (!d.pending(0)) {
+/// Calls `answer` with the server of each acquire, and confirms each release, until the lease is
+/// granted or gives up. Returns the effects of that last step.
+core::LeaseEffects answer_all(LeaseDriver& d,
+                              const std::function<core::LeaseEffects(std::size_t)>& answer) {
+  core::LeaseEffects effects;
+  while (!only<GaveUp>(effects) && !only<Granted>(effects)) {
+    std::size_t server = 0;
+    while (server < d.lease.config().servers && !d.pending(server)) ++server;
+
+    if (server == d.lease.config().servers) {
       effects = d.wake();
-    } else if (d.pending(0)->kind == RequestKind::release) {
-      effects = d.reply(0, ReplyCode::gone);
+    } else if (d.pending(server)->kind == RequestKind::release) {
+      effects = d.reply(server, ReplyCode::gone);
     } else {
-      effects =
-          requested_slot(d) == 1 ? d.reply(0, ReplyCode::failed) : taken_by(d, 0, {"a", "", "c"});
+      effects = answer(server);
     }
   }
-  CHECK(only<GaveUp>(effects)->why == Refusal::unavailable);
+  return effects;
+}
+
+/// The holders of all slots if only `free` has none.
+std::vector<std::string> all_but(std::uint32_t free) {
+  std::vector<std::string> holders{"a", "b", "c"};
+  holders[free].clear();
+  return holders;
+}
+
+TEST_CASE("an error on the free slot is reported instead of held, whichever slot is tried first") {
+  for (const ReplyCode error : {ReplyCode::failed, ReplyCode::below_min_uptime}) {
+    for (const Duration wait : {ms(0), ms(100), ms(1000), ms(5000)}) {
+      for (std::uint32_t free = 0; free < kSlots; ++free) {
+        INFO("error ", static_cast<int>(error), ", wait ", wait.ms(), ", free slot ", free);
+        LeaseDriver d(slots_config(1, wait));
+        d.begin();
+        const auto effects = answer_all(d, [&](std::size_t) {
+          return requested_slot(d) == free ? d.reply(0, error) : taken_by(d, 0, all_but(free));
+        });
+        CHECK(only<GaveUp>(effects).value().why == Refusal::unavailable);
+        CHECK(d.lease.report(ServerIndex(0)).reply_code == error);
+      }
+    }
+  }
+}
+
+TEST_CASE("an error on the free slot is also reported if another server is down") {
+  for (const Duration wait : {ms(0), ms(100), ms(1000), ms(5000)}) {
+    for (std::uint32_t free = 0; free < kSlots; ++free) {
+      INFO("wait ", wait.ms(), ", free slot ", free);
+      LeaseDriver d(slots_config(3, wait));
+      d.begin();
+      const auto effects = answer_all(d, [&](std::size_t server) {
+        if (server == 0) return d.reply(server, ReplyCode::unknown);
+        if (requested_slot(d, server) != free) return taken_by(d, server, all_but(free));
+        return server == 1 ? d.grant(server) : d.reply(server, ReplyCode::failed);
+      });
+      CHECK(only<GaveUp>(effects).value().why == Refusal::unavailable);
+      CHECK(d.lease.report(ServerIndex(2)).reply_code == ReplyCode::failed);
+    }
+  }
+}
+
+TEST_CASE("with one server down, another's leftover key in the free slot is not reported as held") {
+  for (const Duration wait : {ms(0), ms(100), ms(1000), ms(5000)}) {
+    for (std::uint32_t free = 0; free < kSlots; ++free) {
+      INFO("wait ", wait.ms(), ", free slot ", free);
+      LeaseDriver d(slots_config(3, wait));
+      d.begin();
+      const auto effects = answer_all(d, [&](std::size_t server) {
+        if (server == 0) return d.reply(server, ReplyCode::unknown);
+        if (server == 1) return taken_by(d, server, {"a", "b", "c"});
+        return requested_slot(d, server) == free ? d.grant(server)
+                                                 : taken_by(d, server, all_but(free));
+      });
+      const Refusal why = only<GaveUp>(effects).value().why;
+      CHECK((why == Refusal::unavailable || why == Refusal::split || why == Refusal::unconfirmed));
+    }
+  }
+}
+
+TEST_CASE("with one server down, a waiter leaves a slot that another server cannot grant") {
+  for (const ReplyCode obstacle : {ReplyCode::held, ReplyCode::misconfigured}) {
+    CAPTURE(static_cast<int>(obstacle));
+    LeaseDriver d(slots_config(3, Duration::seconds(60)));
+    d.begin();
+    const std::uint32_t blocked = requested_slot(d);
+
+    // The second server retains the key of that slot, or has an invalid counter for it.
+    Outcome refusal;
+    refusal.reply_code = obstacle;
+    if (obstacle == ReplyCode::held) {
+      refusal.holder = {.token = "a+",
+                        .id = "a",
+                        .remaining = ms(600'000),
+                        .slots = std::vector<std::string>(kSlots),
+                        .slot_remaining = ms(600'000),
+                        .is_retained = true};
+      refusal.holder.slots[blocked] = "a";
+    }
+    const auto effects = answer_all(d, [&](std::size_t server) {
+      if (server == 0) return d.reply(server, ReplyCode::unknown);
+      const bool is_blocked = server == 1 && requested_slot(d, server) == blocked;
+      return is_blocked ? d.reply(server, refusal) : d.grant(server);
+    });
+    REQUIRE(only<Granted>(effects));
+    CHECK(core::slot_of(only<Granted>(effects)->attempt, kSlots) != blocked);
+  }
 }
 
 TEST_CASE("the lock is held only if a quorum agrees on the holder of every slot") {

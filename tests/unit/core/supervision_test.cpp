@@ -448,7 +448,7 @@ TEST_CASE("only deadlines that move earlier are published as urgent") {
 
 TEST_CASE("each Refusal maps to its Ending") {
   for (const auto& [why, ending] :
-       {std::pair{Refusal::held, Ending::held}, std::pair{Refusal::contended, Ending::held},
+       {std::pair{Refusal::held, Ending::held}, std::pair{Refusal::contended, Ending::unavailable},
         std::pair{Refusal::unavailable, Ending::unavailable},
         std::pair{Refusal::denied, Ending::denied},
         std::pair{Refusal::misconfigured, Ending::misconfigured},
