@@ -19,6 +19,8 @@ constexpr Duration kRecoveryTime = kMaxOutageBackoff + Duration::seconds(1);
 /// An attempt that waits this long for its servers has seen an outage even if it gets its replies,
 /// as when TCP has retransmitted its packets. It is the longest default node timeout.
 constexpr Duration kMinSilentOutage = Duration::seconds(2);
+/// A healthy replica acknowledges a write within this time, unless it is very distant.
+constexpr Duration kMinReplicaWait = Duration::milliseconds(100);
 /// After kMaxRapidAttempts that each begin within kRapidAttemptInterval of the previous one, a
 /// backoff is mandatory. Otherwise a lock that is falsely reported free would cause a busy loop.
 constexpr Duration kRapidAttemptInterval = Duration::milliseconds(50);
@@ -96,8 +98,9 @@ void RetryPolicy::on_failure(const LeaseContext& context, const FailedAttempt& f
   lacks_servers_ =
       !failure.had_quorum && (refusal_ == Refusal::unavailable || refusal_ == Refusal::unconfirmed);
   const bool is_outage = waits_for_servers(now);
-  if (is_outage || vote_duration_ - lookup_time_ >= kMinSilentOutage) has_seen_outage_ = true;
-  recovered_at_ = is_outage ? TimePoint::never() : std::min(recovered_at_, now);
+  if (vote_duration_ - lookup_time_ >= kMinSilentOutage) has_seen_outage_ = true;
+  recovered_at_ = std::min(recovered_at_, now);
+  if (is_outage) record_outage();
 
   if (breaks_tie(context, evidence)) {
     ++ties_;
@@ -121,6 +124,12 @@ NextStep RetryPolicy::decide(const LeaseContext& context, const AttemptReplies& 
   // Check for a success of the occurrence again, because a reply may have arrived in the rollback.
   if (occurrence.result() && refusal_ != Refusal::misconfigured) refusal_ = Refusal::already_done;
   if (is_definite(refusal_)) return refusal_;
+
+  // An aborted attempt has kept the refusal of the previous one, but its own errors may have
+  // arrived since, because the release ends the wait for the replicas. After only a brief wait,
+  // these may be healthy, so the errors then count only if the run can still retry.
+  const bool counts_errors = vote_duration_ >= kMinReplicaWait || context.now < outage_deadline_;
+  if (counts_errors && replies.lacks_servers(context)) refusal_ = Refusal::unavailable;
 
   if (fallback_at_ <= context.now) {
     if (takes_fallback(context, evidence)) return Refusal::unavailable;
@@ -149,9 +158,15 @@ NextStep RetryPolicy::decide(const LeaseContext& context, const AttemptReplies& 
   if (is_conclusive || !may_continue) return why;
 
   // It is unknown whether the job runs, so retry until the outage limit, as if without --wait.
+  if (replies.lacks_servers(context)) record_outage();
   waits_ = false;
   give_up_at_ = std::max(give_up_at_, outage_deadline_ + kLastAttemptGrace);
   return RetryNow{};
+}
+
+void RetryPolicy::record_outage() {
+  has_seen_outage_ = true;
+  recovered_at_ = TimePoint::never();
 }
 
 /// Whether giving up now lets COMMAND start without the lock; see Supervision::on(GaveUp).

@@ -50,6 +50,23 @@ TEST_CASE("a waiter reports a server that is out of memory when the holder has e
   CHECK(contains(waiter.err(), "memory"));
 }
 
+TEST_CASE("of the waiters that see each other's unreplicated keys, one names the replica") {
+  RedisServer server;
+  const Launch launch =
+      redlock(server, {"-q", "-E", "0", "--wait-replicas", "1", "-w", "1s", "--schedule", "@yearly",
+                       "--connect-timeout", "3s", "job", "true"});
+  std::vector<Run> runs;
+  runs.push_back(launch.start());
+  runs.back().run_until([&server] { return server.exists(kJobKey); });
+  runs.push_back(start_waiter(server, launch));
+
+  std::string mail;
+  for (Run& run : runs) mail += run.wait().err;
+  CHECK_MESSAGE(contains(mail, "(--connect-timeout): cannot get the lock: " + server.name() +
+                                   ": only 0 of 1 replicas"),
+                mail);
+}
+
 TEST_CASE("--on-error run applies if a pause has ended while the server was down") {
   RedisServer server;
   const OnceJob job(server);

@@ -310,6 +310,50 @@ TEST_CASE("rolling back the final attempt and leaving the queue share one timeou
   CHECK(d.now <= kStart + ms(3060));
 }
 
+/// A waiter gets the key `lead` before the end of its --wait, but no replica acknowledges it.
+/// Returns why it gives up, or nullopt if it tries again.
+std::optional<Refusal> end_without_replica(Duration lead, Duration outage_limit) {
+  LeaseConfig config = waiting(1, ms(500));
+  config.limits.outage = {outage_limit, WaitLimit::Source::schedule};
+  LeaseDriver d = queued(config);
+  d.now = kStart + ms(500) - lead;
+  d.notify(0);
+  d.after(lead);
+  REQUIRE(d.lease.state() == Lease::State::rolling_back);
+
+  // The client ends its wait for the replicas when it gets the release.
+  d.reply(0, ReplyCode::failed);
+  const std::optional<GaveUp> gave_up = only<GaveUp>(d.reply(0, ReplyCode::granted));
+  if (gave_up) return gave_up->why;
+  CHECK(kind(d) == RequestKind::acquire);
+  return std::nullopt;
+}
+
+TEST_CASE("a wait for the replicas at the end of --wait outweighs the previous holder") {
+  CHECK(end_without_replica(ms(200), Duration()) == Refusal::unavailable);
+  CHECK_FALSE(end_without_replica(ms(200), Duration::seconds(60)));
+}
+
+TEST_CASE("a brief wait for the replicas at the end of --wait is no error") {
+  CHECK(end_without_replica(ms(5), Duration()) == Refusal::held);
+  CHECK_FALSE(end_without_replica(ms(5), Duration::seconds(60)));
+}
+
+TEST_CASE("a waiter reports a confirmed holder even if it cannot join or leave the queue") {
+  LeaseDriver d(waiting(1, ms(500)));
+  LeaseEffects effects = d.begin();
+  while (!only<GaveUp>(effects)) {
+    if (!d.pending(0)) {
+      effects = d.wake();
+    } else if (d.pending(0)->kind == RequestKind::acquire) {
+      effects = d.held(0, ms(3000));
+    } else {
+      effects = d.reply(0, ReplyCode::failed);
+    }
+  }
+  CHECK(only<GaveUp>(effects)->why == Refusal::held);
+}
+
 TEST_CASE("a waiter that gives up reports the current holder") {
   LeaseDriver d = queued(waiting(1, ms(3000)));
   d.now = kStart + ms(3000);
