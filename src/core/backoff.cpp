@@ -31,10 +31,12 @@ Duration turn_after_expiry(Duration ttl) {
   return std::clamp(ttl / 10, Duration::milliseconds(100), Duration::seconds(1));
 }
 
-/// When enough of the blocking keys will have expired for a quorum to be free.
+/// When enough of the blocking keys will have expired for a quorum to be free; never() if unknown.
 TimePoint quorum_free_at(const LeaseContext& context, const AttemptReplies& replies) {
   return context.quorum_bound([&](std::size_t i) {
     const ServerReport& report = context.servers[i].report();
+    // The error of a release replaces the report of the holder, whose key may last for hours.
+    if (replies.has_replied(context, i, ReplyCode::failed)) return TimePoint::never();
     if (!replies.has_replied(context, i, ReplyCode::held)) return report.received_at;
     return report.received_at + report.holder.remaining + kExpiryMargin;
   });
