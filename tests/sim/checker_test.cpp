@@ -4,6 +4,7 @@
 
 #include <functional>
 
+#include "sim/check_scenario.h"
 #include "sim/simulation.h"
 #include "support/test_size.h"
 
@@ -223,12 +224,25 @@ TEST_CASE("the occurrence checks detect defects of the record and of its notific
   }
 }
 
+TEST_CASE("the silent miss check detects a free slot beside one whose job is running") {
+  const std::string scenario = R"(
+nodes 1   ttl 3s   hosts 2   slots 2
+0s     a runs a job of 5s
+1s     node 1 runs out of memory
+1s     b runs a job of 1s, without waiting
+)";
+  CHECK_SCENARIO(scenario);
+  CHECK(run_scenario(scenario, {.unavailable_reported_as = core::Ending::held})
+            .starts_with("silent miss"));
+}
+
 TEST_CASE("the report checks detect failures that no host prints") {
   const std::pair<Check, Defects> cases[] = {
       {Check::unreported, {.history_is_hidden = true}},
       {Check::unreported, {.notices_name_nobody = true}},
       {Check::false_paused, {.unavailable_reported_as = core::Ending::paused}},
       {Check::silent_miss, {.unavailable_reported_as = core::Ending::held}},
+      {Check::false_held, {.unavailable_reported_as = core::Ending::held}},
   };
   for (const auto& [check, defects] : cases) {
     bool detected = false;

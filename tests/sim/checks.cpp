@@ -10,12 +10,12 @@ namespace redlock::sim {
 
 const char* name_of(Check check) {
   static constexpr const char* kNames[kChecks] = {
-      "exclusion",   "validity",     "early start",     "outlived",         "foreign key",
-      "leaked key",  "heal",         "fencing",         "pending requests", "request rate",
-      "busy loop",   "wait",         "liveness",        "false loss",       "early exit",
-      "history",     "missed run",   "silent miss",     "repeated",         "start limit",
-      "false start", "false done",   "false exhausted", "false late",       "false recorded",
-      "late skip",   "false paused", "unreported"};
+      "exclusion",      "validity",    "early start",  "outlived",         "foreign key",
+      "leaked key",     "heal",        "fencing",      "pending requests", "request rate",
+      "busy loop",      "wait",        "liveness",     "false loss",       "early exit",
+      "history",        "missed run",  "silent miss",  "false held",       "repeated",
+      "start limit",    "false start", "false done",   "false exhausted",  "false late",
+      "false recorded", "late skip",   "false paused", "unreported"};
   return kNames[static_cast<int>(check)];
 }
 
@@ -59,6 +59,7 @@ void Checks::on_run_end(const Host& host, const core::Verdict& verdict) {
   if (verdict.ending == core::Ending::lost) check_loss(host);
   check_wait(host, verdict);
   leave_contest(host, verdict);
+  if (verdict.ending == core::Ending::held) check_held(host);
   occurrences.on_run_end(host, verdict);
   reports.on_run_end(host, verdict);
   if (!survivors) check_leaked_keys(host);

@@ -40,7 +40,8 @@ enum class Check {
   early_exit,        ///< no run ends before its job
   history,           ///< the release after a job carries its result
   missed_run,        ///< if the lock is free and a quorum replies in time, a contender runs
-  silent_miss,       ///< if none of the contenders runs, at least one of them reports an error
+  silent_miss,       ///< if a slot is free and no contender runs, one of them reports an error
+  false_held,        ///< "held" implies that a quorum has just named one holder, for every slot
   repeated,          ///< no job starts for an occurrence after its success is recorded
   start_limit,       ///< at most --attempts jobs start for an occurrence
   false_start,       ///< neither a lost vote nor a COMMAND that was not executed counts as a start
@@ -52,7 +53,7 @@ enum class Check {
   false_paused,      ///< "paused" implies that a quorum had a pause during the run
   unreported,        ///< no occurrence fails silently; see report_checks.h
 };
-inline constexpr int kChecks = 28;
+inline constexpr int kChecks = 29;
 
 const char* name_of(Check check);
 
@@ -99,7 +100,7 @@ class Checks {
     core::Attempt carried;                    ///< the last attempt whose key was set
     core::Attempt acknowledged;               ///< `carried` when the last grant reached the run
     std::string holder;                       ///< the token in the last reply that named one
-    std::vector<core::Request> pending;       ///< requests awaiting a reply
+    std::vector<Message> pending;             ///< requests awaiting a reply
     std::deque<TimePoint> request_times;      ///< renewals and heals within the last TTL
     std::deque<TimePoint> waiting_times;      ///< requests before the grant, within the last second
   };
@@ -118,17 +119,21 @@ class Checks {
     TimePoint first_refused = TimePoint::never();
     TimePoint last_refused = TimePoint::past();
     TimePoint last_held = TimePoint::past();  ///< when a server last reported a holder
-    core::Attempt job_attempt;                ///< the attempt whose job has begun
-    std::vector<ServerState> servers;         ///< indexed by server
+    /// For each slot and each of its holders, when each server has last reported that holder.
+    std::array<std::map<std::string, std::map<std::size_t, TimePoint>>, kMaxSlots> holders;
+    Duration slowest_reply;
+    core::Attempt job_attempt;         ///< the attempt whose job has begun
+    std::vector<ServerState> servers;  ///< indexed by server
     std::deque<TimePoint> idle_wakeups;
   };
-  /// Runs that overlap in time, from the start of the first to the end of the last.
+  /// Runs that try to get the lock at overlapping times. Those whose job had already begun are not
+  /// part of it, so that a free slot is checked even while the others are in use.
   struct Contest {
     std::uint64_t first_run = 0;
     std::size_t started = 0;
     std::size_t skipped = 0;  ///< ended with "held"
     bool job_ran = false;
-    bool lock_was_free = true;  ///< no key of an earlier run was seen
+    std::set<std::uint32_t> taken_slots = {};  ///< a key of no contender was seen in these
   };
   /// A key that a server has lost but its holder may still rely on.
   struct LostKey {
@@ -149,9 +154,12 @@ class Checks {
   void check_history(const Host& host, const core::Request& release);
   void check_loss(const Host& host);
   // checks_liveness.cpp
-  bool others_contend(const Host& host) const;
+  bool others_contend(const Host& host);
   void join_contest(const Host& host);
   void record_rejection(const Host& host, std::size_t server, const core::Outcome& outcome);
+  void record_holder(const Host& host, std::size_t server, std::uint32_t slot,
+                     const std::string& holder);
+  void check_held(const Host& host);
   void leave_contest(const Host& host, const core::Verdict& verdict);
   void check_missed_run(const Host& host);
 

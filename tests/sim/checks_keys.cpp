@@ -102,9 +102,13 @@ void Checks::on_reply(const Host& host, const core::ServerReply& reply) {
     case core::ReplyCode::unknown:
       break;
   }
-  if (world_.plan.broken.requests_stay_pending) return;
-  std::erase_if(state_of(host).servers[reply.server.get()].pending,
-                [&reply](const core::Request& pending) { return pending.id == reply.request; });
+
+  RunState& run = state_of(host);
+  std::vector<Message>& pending = run.servers[reply.server.get()].pending;
+  const auto answered = std::ranges::find(
+      pending, reply.request, [](const Message& message) { return message.request.id; });
+  run.slowest_reply = std::max(run.slowest_reply, world_.schedule.now() - answered->sent);
+  if (!world_.plan.broken.requests_stay_pending) pending.erase(answered);
 }
 
 // --- ownership and healing

@@ -10,19 +10,23 @@
 namespace redlock::sim {
 namespace {
 
-/// A run may give up if refused connections, or a key that does not change, have blocked it for
-/// longer than this: 1 s minus clock drift. See "Unavailable servers" in redlock-run(1).
+/// A run may give up if refused connections, a full server, or a key that does not change have
+/// blocked it for longer than this: 1 s minus clock drift. See "Unavailable servers" in
+/// redlock-run(1).
 constexpr Duration kMaxRefusal = Duration::milliseconds(950);
 /// The part of the connect timeout needed to reconnect and reach a quorum.
 constexpr Duration kTimeToVote = Duration::seconds(3);
 /// How old a waiter's last report of a holder may be when it exits: 1 s, plus the time to exit.
 constexpr Duration kMaxHolderAge = Duration::milliseconds(1500);
+/// The time from the start of an attempt to the exit, if it is aborted after at most 100 ms.
+constexpr Duration kBriefAttempt = Duration::milliseconds(170);
 
 }  // namespace
 
-bool Checks::others_contend(const Host& host) const {
-  return std::ranges::any_of(world_.hosts, [&host](const auto& other) {
-    return other.get() != &host && other->run() != nullptr;
+bool Checks::others_contend(const Host& host) {
+  return std::ranges::any_of(world_.hosts, [this, &host](const auto& other) {
+    return other.get() != &host && other->run() != nullptr &&
+           state_of(*other).job_attempt == core::Attempt();
   });
 }
 
@@ -41,21 +45,52 @@ void Checks::record_rejection(const Host& host, std::size_t server, const core::
   const bool is_held = outcome.reply_code == core::ReplyCode::held;
   const std::string& token = outcome.holder.token;
   const bool has_same_key = is_held && std::exchange(run.servers[server].holder, token) == token;
-  if (has_same_key || (outcome.reply_code == core::ReplyCode::unknown && !outcome.transient)) {
+  const bool is_error = outcome.reply_code == core::ReplyCode::unknown ||
+                        outcome.reply_code == core::ReplyCode::failed;
+  if (has_same_key || (is_error && !outcome.transient)) {
     run.last_refused = world_.schedule.now();
     run.first_refused = std::min(run.first_refused, run.last_refused);
   }
 
   if (!is_held) return;
   run.last_held = world_.schedule.now();
-  const std::string& holder = outcome.holder.id;
-  if (!holder.starts_with("run(") || std::stoull(holder.substr(4)) < contest_.first_run) {
-    contest_.lock_was_free = false;
+  if (world_.plan.slots == 1) record_holder(host, server, 0, outcome.holder.id);
+  for (std::uint32_t slot = 0; slot < outcome.holder.slots.size(); ++slot) {
+    const std::string& holder = outcome.holder.slots[slot];
+    if (!holder.empty()) record_holder(host, server, slot, holder);
   }
 }
 
+void Checks::record_holder(const Host& host, std::size_t server, std::uint32_t slot,
+                           const std::string& holder) {
+  state_of(host).holders[slot][holder][server] = world_.schedule.now();
+  const bool is_contender =
+      holder.starts_with("run(") && std::stoull(holder.substr(4)) >= contest_.first_run;
+  if (!is_contender) contest_.taken_slots.insert(slot);
+}
+
+/// The third guarantee. Slow replies make a confirmation older, and so does a pause of the runner.
+void Checks::check_held(const Host& host) {
+  const RunState& run = state_of(host);
+  const Duration max_age = kMaxHolderAge + world_.plan.timing.node_timeout + run.slowest_reply * 4;
+  const TimePoint since = host.was_paused() ? host.began() : world_.schedule.now() - max_age;
+  const auto is_confirmed = [&](const auto& holder) {
+    const auto is_recent = [since](const auto& report) { return report.second >= since; };
+    const auto servers = static_cast<std::size_t>(std::ranges::count_if(holder.second, is_recent));
+    return servers * 2 > host.links.size();
+  };
+
+  for (std::uint32_t slot = 0; slot < world_.plan.slots; ++slot) {
+    if (std::ranges::any_of(run.holders[slot], is_confirmed)) continue;
+    return violate(Check::false_held, host_name(host.index) + " has no confirmed holder for slot " +
+                                          std::to_string(slot + 1));
+  }
+}
+
+/// The first and the second guarantee.
 void Checks::leave_contest(const Host& host, const core::Verdict& verdict) {
-  if (contest_.job_ran || !contest_.lock_was_free) return;
+  const bool has_free_slot = contest_.taken_slots.size() < world_.plan.slots;
+  if (contest_.job_ran || !has_free_slot || host.run_id() < contest_.first_run) return;
 
   // A run that is past --max-delay must not start the job. ReportChecks requires a report for that.
   const std::optional<Duration>& late_in = host.command().late_in;
@@ -63,12 +98,23 @@ void Checks::leave_contest(const Host& host, const core::Verdict& verdict) {
 
   // A waiter whose last attempt gets no reply reports the holder that it has just seen. See
   // "Liveness" in redlock-run-limits(7).
-  const bool has_link_fault = std::ranges::any_of(
-      host.links, [&host](const auto& link) { return link->last_fault() >= host.attempt_began(); });
+  const bool has_link_fault = std::ranges::any_of(host.links, [&host](const auto& link) {
+    return link->last_outage() >= host.attempt_began();
+  });
   const bool is_cut_off = host.command().wait > Duration() && has_link_fault &&
                           world_.schedule.now() < state_of(host).last_held + kMaxHolderAge;
 
-  const bool is_skipped = verdict.ending == core::Ending::held && !is_late && !is_cut_off;
+  // While a replica is missing, so does a waiter that has only just set its key or, with
+  // several servers, whose last vote is split between unreplicated keys.
+  const bool lacks_replica = std::ranges::any_of(
+      world_.servers, [](const auto& server) { return server->has(WriteFault::missing_replica); });
+  const bool has_just_set_key = state_of(host).servers[0].carried == host.attempt() &&
+                                world_.schedule.now() < host.attempt_began() + kBriefAttempt;
+  const bool misses_replica = host.command().wait > Duration() && lacks_replica &&
+                              (host.links.size() > 1 || has_just_set_key);
+
+  const bool is_skipped =
+      verdict.ending == core::Ending::held && !is_late && !is_cut_off && !misses_replica;
   if (is_skipped && ++contest_.skipped == contest_.started) {
     violate(Check::silent_miss, "all contenders report a holder, and none has run the job");
   }

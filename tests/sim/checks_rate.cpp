@@ -47,11 +47,11 @@ void Checks::on_request(const Host& host, std::size_t entry, const Message& mess
 
 void Checks::check_pending(const Host& host, ServerState& known, const Message& message) {
   const bool release = message.request.kind == core::RequestKind::release;
-  const bool twice = std::any_of(known.pending.begin(), known.pending.end(),
-                                 [release](const core::Request& pending) {
-                                   return (pending.kind == core::RequestKind::release) == release;
-                                 });
-  known.pending.push_back(message.request);
+  const bool twice =
+      std::any_of(known.pending.begin(), known.pending.end(), [release](const Message& pending) {
+        return (pending.request.kind == core::RequestKind::release) == release;
+      });
+  known.pending.push_back(message);
   if (twice)
     violate(Check::pending_requests,
             host_name(host.index) + " sends a request while one is pending");

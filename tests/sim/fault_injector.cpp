@@ -12,6 +12,25 @@ void FaultInjector::begin() {
   world_.on_record_written = [this](const Server& server) { inject_after_write(server.index); };
   schedule_next();
   if (world_.plan.job_pauses) schedule_job_pause();
+  if (world_.plan.write_faults) schedule_write_fault();
+}
+
+void FaultInjector::schedule_write_fault() {
+  const core::Timing& timing = world_.plan.timing;
+  world_.schedule.in(random_duration(timing.ttl * 4), [this, &timing] {
+    if (world_.faults_ended_at() <= world_.schedule.now()) return;
+
+    Rng& rng = world_.rng;
+    const auto fault = static_cast<WriteFault>(rng.between(0, 2));
+    const Duration longest = rng.one_in(4) ? timing.connect_timeout * 2 : timing.ttl * 4;
+    const TimePoint until = world_.schedule.now() + random_duration(longest);
+    const bool affects_all = rng.one_in(2);
+    for (const auto& server : world_.servers) {
+      if (affects_all || rng.one_in(2)) server->fail_writes(fault, until);
+    }
+
+    world_.schedule.at(until, [this] { schedule_write_fault(); });
+  });
 }
 
 void FaultInjector::schedule_job_pause() {
@@ -26,7 +45,7 @@ void FaultInjector::schedule_job_pause() {
       if (partial && pause_rng_.one_in(2)) continue;
       world_.schedule.in(pause_rng_.up_to(world_.plan.max_delay), [=, this, &server] {
         const TimePoint now = world_.schedule.now();
-        if (server->last_fault() > now || world_.faults_ended_at() <= now) return;
+        if (server->last_outage() > now || world_.faults_ended_at() <= now) return;
         resumes ? server->resume_job() : server->pause_job(duration);
       });
     }

@@ -20,6 +20,8 @@ class FaultInjector {
   void schedule_next();
   /// Runs --pause or --resume at random times.
   void schedule_job_pause();
+  /// Makes the writes of some or all servers fail, at random times.
+  void schedule_write_fault();
   void inject_random_fault();
   /// Randomly timed faults would rarely fall between a write to the record and its reply.
   void inject_after_write(std::size_t server);

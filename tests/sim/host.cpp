@@ -177,6 +177,8 @@ void Host::record_refusal(const core::ServerReply& reply) {
     world_.record(index, "node %n has the key of " + reply.outcome.holder.token, server);
   if (code == core::ReplyCode::finished)
     world_.record(index, "node %n is free, but grants no start", server);
+  if (code == core::ReplyCode::failed)
+    world_.record(index, "node %n replies with an error", server);
   if (code == core::ReplyCode::below_min_uptime)
     world_.record(index, "node %n is below the minimum uptime", server);
 }

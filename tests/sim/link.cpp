@@ -25,6 +25,13 @@ Duration Link::delay() const {
 // --- the client
 
 void Link::send(const Message& message) {
+  // Like the real client, abandons a WAIT, and sends the release over a new connection.
+  if (replica_wait_) {
+    fail_replica_wait();
+    close();
+    host_.post(core::ServerLink{ServerIndex(entry_), false});
+  }
+
   if (up_) return transmit(message);
   waiting_.push_back(message);
   if (!connecting_) connect();
@@ -80,6 +87,7 @@ void Link::close() {
   up_ = connecting_ = watching_ = false;
   waiting_.clear();
   pending_.clear();
+  replica_wait_.reset();
 }
 
 void Link::disconnect(bool refused) {
@@ -87,11 +95,12 @@ void Link::disconnect(bool refused) {
   outcome.transient = !refused;
   world_.record(host_.index, up_ ? "loses the connection to node %n" : "cannot reach node %n",
                 server_.index);
-  last_fault_ = world_.schedule.now();
+  last_outage_ = world_.schedule.now();
   abandon_connection(world_.rng.one_in(2));
   ++number_;
   const bool was_up = std::exchange(up_, false);
   connecting_ = watching_ = false;
+  replica_wait_.reset();
   for (const Pending& pending : std::exchange(pending_, {})) {
     host_.post(core::ServerReply{ServerIndex(entry_), pending.request, outcome});
   }
@@ -130,8 +139,26 @@ void Link::watch(std::uint64_t number) {
 }
 
 void Link::deliver_reply(const Reply& reply) {
+  if (reply.is_unreplicated) return wait_for_replica(reply.request);
   if (!pending_.empty()) pending_.pop_front();
   host_.post(core::ServerReply{ServerIndex(entry_), reply.request, reply.outcome});
+}
+
+/// As client::ReplicationWait, which does not continue if a release has already been sent.
+void Link::wait_for_replica(core::RequestId request) {
+  replica_wait_ = request;
+  if (pending_.size() > 1) return fail_replica_wait();
+
+  world_.schedule.in(world_.plan.timing.node_timeout, [this, request, number = number_] {
+    if (number == number_ && replica_wait_ == request) fail_replica_wait();
+  });
+}
+
+void Link::fail_replica_wait() {
+  Reply reply{.request = std::exchange(replica_wait_, std::nullopt).value()};
+  reply.outcome.reply_code = core::ReplyCode::failed;
+  reply.outcome.transient = true;
+  deliver_reply(reply);
 }
 
 // --- the network
@@ -168,7 +195,12 @@ void Link::pump_requests(std::uint64_t number) {
       if (!message.occurrence.empty())
         server_.subscribe_to_occurrence(message.run, message.occurrence, subscriber);
     }
-    send_back(number, {.request = message.request.id, .outcome = outcome});
+    const bool is_unreplicated = server_.has(WriteFault::missing_replica) &&
+                                 message.request.kind != core::RequestKind::release &&
+                                 outcome.reply_code == core::ReplyCode::granted;
+    send_back(
+        number,
+        {.request = message.request.id, .outcome = outcome, .is_unreplicated = is_unreplicated});
   }
   if (!connection.open && connection.requests.empty()) connections_.erase(it);
 }
@@ -242,7 +274,7 @@ void Link::block(Direction direction, TimePoint until) {
 void Link::heal() {
   const TimePoint now = world_.schedule.now();
   const TimePoint blocked_until = std::max(requests_blocked_until_, replies_blocked_until_);
-  last_fault_ = std::max(last_fault_, std::min(blocked_until, now));
+  last_outage_ = std::max(last_outage_, std::min(blocked_until, now));
   requests_blocked_until_ = replies_blocked_until_ = TimePoint::past();
   world_.record(host_.index, "can reach node %n again", server_.index);
 
@@ -252,8 +284,12 @@ void Link::heal() {
 }
 
 TimePoint Link::last_fault() const {
+  return std::max(last_outage(), server_.writes_fail_until());
+}
+
+TimePoint Link::last_outage() const {
   return std::max(
-      {last_fault_, requests_blocked_until_, replies_blocked_until_, server_.last_fault()});
+      {last_outage_, requests_blocked_until_, replies_blocked_until_, server_.last_outage()});
 }
 
 }  // namespace redlock::sim

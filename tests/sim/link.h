@@ -45,6 +45,8 @@ class Link {
   std::size_t server() const { return server_.index; }
   /// The end of the last fault on this link or its server; in the future during a fault.
   TimePoint last_fault() const;
+  /// The same without write faults, during which the server still replies.
+  TimePoint last_outage() const;
 
  private:
   struct Reply {
@@ -53,6 +55,7 @@ class Link {
     core::Outcome outcome = {};
     bool hang_up = false;
     std::optional<core::Notified> notify = {};
+    bool is_unreplicated = false;  ///< it confirms a write that a missing replica does not get
   };
   struct InFlight {
     TimePoint at;
@@ -79,6 +82,8 @@ class Link {
   void pump_requests(std::uint64_t number);
   void pump_replies(std::uint64_t number);
   void deliver_reply(const Reply& reply);
+  void wait_for_replica(core::RequestId request);
+  void fail_replica_wait();
   void send_back(std::uint64_t number, Reply what);
   void watch(std::uint64_t number);
   Duration delay() const;
@@ -98,9 +103,11 @@ class Link {
   std::map<std::uint64_t, Connection> connections_;
   std::vector<Message> waiting_;  ///< queued until connected
   std::deque<Pending> pending_;   ///< requests awaiting a reply, oldest first
+  /// The first of `pending_`, if it has been executed and the client is waiting for the replica.
+  std::optional<core::RequestId> replica_wait_;
   TimePoint requests_blocked_until_ = TimePoint::past();
   TimePoint replies_blocked_until_ = TimePoint::past();
-  TimePoint last_fault_ = TimePoint::past();
+  TimePoint last_outage_ = TimePoint::past();
 };
 
 }  // namespace redlock::sim

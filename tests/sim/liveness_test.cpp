@@ -1,8 +1,10 @@
 // Cron starts a job on several hosts at once, with distant or faulty servers.
 #include <doctest/doctest.h>
 
+#include <algorithm>
 #include <functional>
 #include <string>
+#include <vector>
 
 #include "sim/host.h"
 #include "sim/simulation.h"
@@ -24,8 +26,7 @@ Report start_together(const Plan& plan, const Faults& faults = {}, Duration wait
   for (const auto& host : world.hosts) {
     world.schedule.in(world.rng.ms_between(0, 20), [&] { host->begin(command); });
   }
-  while (world.checks.violations().empty() && world.step(TimePoint() + Duration::seconds(120)))
-    continue;
+  while (world.step(TimePoint() + Duration::seconds(120))) continue;
   return {world.checks.violations(), 0, {}, world.counts};
 }
 
@@ -73,6 +74,21 @@ Faults outages(Duration max) {
       }
     }
   };
+}
+
+/// At least one slot is free, but too few servers can grant it, for as long as the runs retry.
+void refuse_writes(World& world) {
+  Rng& rng = world.rng;
+  const auto held = static_cast<std::uint32_t>(rng.between(0, world.plan.slots - 1));
+  const auto fault = static_cast<WriteFault>(rng.between(0, 2));
+  for (const auto& server : world.servers) {
+    for (std::uint32_t slot = 0; slot < held; ++slot)
+      server->set_foreign_key(Duration::seconds(600), slot);
+
+    const bool is_spared = server->index + 1 < core::quorum_of(world.servers.size());
+    if (is_spared && rng.one_in(2)) continue;
+    server->fail_writes(fault, TimePoint::never());
+  }
 }
 
 TEST_CASE("three distant sites run the job exactly once in each of many starts") {
@@ -133,12 +149,26 @@ TEST_CASE("a run missed because of a longer outage is always reported") {
   CHECK(missed > 0);
 }
 
+TEST_CASE("a run missed because the servers refuse writes is always reported") {
+  for (std::uint64_t seed = 1; seed <= test::full_or_quick(2'000U, 200U); ++seed) {
+    CAPTURE(seed);
+    Plan plan = random_fleet(seed);
+    plan.slots = static_cast<std::uint32_t>(1 + seed % kMaxSlots);
+    const Report report =
+        start_together(plan, refuse_writes, Duration::seconds(seed % 2 == 0 ? 0 : 3));
+    REQUIRE(violation_of(report) == "");
+    REQUIRE(report.counts.jobs == 0);
+  }
+}
+
 TEST_CASE("the checks detect hosts that give up early, and failures that are not reported") {
   Plan plan = sites(3, 400);
   plan.broken.gives_up_early = true;
   CHECK(violation_of(start_together(plan)).starts_with("missed run"));
   plan.broken.unavailable_reported_as = core::Ending::held;
-  CHECK(violation_of(start_together(plan)).starts_with("silent miss"));
+  const std::vector<Violation> violations = start_together(plan).violations;
+  CHECK(std::ranges::count(violations, Check::false_held, &Violation::check) == 3);
+  CHECK(std::ranges::count(violations, Check::silent_miss, &Violation::check) == 1);
 }
 
 }  // namespace

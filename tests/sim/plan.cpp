@@ -121,4 +121,19 @@ Plan long_lease_plan_from_seed(std::uint64_t seed) {
   return plan;
 }
 
+Plan write_fault_plan_from_seed(std::uint64_t seed) {
+  const bool has_slots = seed % 3 != 0;
+  Plan plan = has_slots ? plan_from_seed(seed) : outage_plan_from_seed(seed);
+  if (has_slots) {
+    plan.slots = static_cast<std::uint32_t>(1 + seed % 3);
+    plan.hosts += 1;
+    plan.runs_each = 5;
+  }
+
+  plan.write_faults = plan.wait_timeouts = true;
+  plan.fault_scope = FaultScope::all;
+  plan.fault_period = plan.fault_period + plan.timing.connect_timeout;
+  return plan;
+}
+
 }  // namespace redlock::sim

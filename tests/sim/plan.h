@@ -138,6 +138,7 @@ struct Plan {
   bool job_pauses = false;     ///< --pause and --resume, which may miss servers
   bool late_runs = false;      ///< some runs use --max-delay
   bool outage_limits = false;  ///< most runs wait for their servers
+  bool write_faults = false;   ///< servers reply, but cannot grant the lock; see WriteFault
 
   Defects broken;
 };
@@ -154,5 +155,7 @@ Plan late_plan_from_seed(std::uint64_t seed);
 Plan outage_plan_from_seed(std::uint64_t seed);
 /// The same on one server, with a TTL of up to 30 renewal intervals, as with --ttl auto.
 Plan long_lease_plan_from_seed(std::uint64_t seed);
+/// A plan with write faults that can outlast the retries of a run, and with slots or occurrences.
+Plan write_fault_plan_from_seed(std::uint64_t seed);
 
 }  // namespace redlock::sim

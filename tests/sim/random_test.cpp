@@ -128,6 +128,10 @@ TEST_CASE("random simulation runs with a lease of many renewal intervals satisfy
   check_random_plans(long_lease_plan_from_seed, test::full_or_quick(1000U, 100U));
 }
 
+TEST_CASE("random simulation runs on servers that refuse writes satisfy all invariants") {
+  check_random_plans(write_fault_plan_from_seed, test::full_or_quick(1500U, 100U));
+}
+
 TEST_CASE("a run whose replies became stale while it was paused continues to its outage limit") {
   const Plan plan = outage_plan_from_seed(404495);
   CHECK(passes(plan, run_simulation(plan)));

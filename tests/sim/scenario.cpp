@@ -43,6 +43,10 @@ void restart(World& world, const Captured& c, Memory memory) {
   });
 }
 
+void fail_writes(World& world, const Captured& c, WriteFault fault) {
+  for_servers(world, c, [fault](Server& server) { server.fail_writes(fault, TimePoint::never()); });
+}
+
 /// "ignoring TERM, waiting 5s, ..."
 Command command_of(const Captured& c) {
   Command command;
@@ -62,6 +66,7 @@ Command command_of(const Captured& c) {
     if (const auto m = match("NUMBER attempt|attempts", words, 0))
       command.max_starts = static_cast<std::uint32_t>(m->numbers[0]);
     if (const auto m = match("waiting TIME", words, 0)) command.wait = m->times[0];
+    if (const auto m = match("outage limit TIME", words, 0)) command.outage_limit = m->times[0];
     if (const auto m = match("at most TIME", words, 0)) command.max_run = m->times[0];
     if (const auto m = match("slow to start by TIME", words, 0))
       command.job.max_start_delay = m->times[0];
@@ -108,6 +113,12 @@ const std::vector<Statement<void>> kActions = {
      [](World& w, const Captured& c) {
        for_servers(w, c, [](Server& server) { server.resume(); });
      }},
+    {"NODES run|runs out of memory",
+     [](World& w, const Captured& c) { fail_writes(w, c, WriteFault::out_of_memory); }},
+    {"NODES reject|rejects writes",
+     [](World& w, const Captured& c) { fail_writes(w, c, WriteFault::rejected); }},
+    {"NODES lose|loses the replica",
+     [](World& w, const Captured& c) { fail_writes(w, c, WriteFault::missing_replica); }},
     {"another client locks NODES for TIME",
      [](World& w, const Captured& c) {
        for_servers(w, c, [&c](Server& server) { server.set_foreign_key(c.times[0]); });

@@ -1,4 +1,6 @@
 // Server scenarios: restarts, unresponsive servers and keys set by other clients.
+#include <fmt/format.h>
+
 #include "sim/check_scenario.h"
 
 namespace redlock::sim {
@@ -299,6 +301,63 @@ expect b prints an error
 )";
   CHECK_SCENARIO(scenario);
   CHECK(run_scenario(scenario, {.gives_up_early = true}).starts_with("missed run"));
+}
+
+TEST_CASE("a run that cannot write to the free slot reports an error, even if another is held") {
+  for (const std::string fault : {"runs out of memory", "rejects writes", "loses the replica"}) {
+    for (const std::string wait : {"without waiting", "waiting 2s"}) {
+      CAPTURE(fault);
+      CAPTURE(wait);
+      CHECK_SCENARIO(fmt::format(R"(
+nodes 1   ttl 60s   hosts 3   slots 3
+0s     a runs a job of 20s
+0.1s   b runs a job of 20s
+1s     node 1 {}
+1s     c runs a job of 1s, {}
+18s    faults end
+expect c ends with no quorum
+expect c prints an error
+)",
+                                 fault, wait));
+    }
+  }
+}
+
+TEST_CASE("a run gives up after 1s if the server is out of memory") {
+  const std::string scenario = R"(
+nodes 1   ttl 3s   hosts 1
+0s     node 1 runs out of memory
+0s     a runs a job of 1s, without waiting
+2s     faults end
+expect a ends with no quorum
+expect a ends after 1s
+)";
+  CHECK_SCENARIO(scenario);
+  CHECK(run_scenario(scenario, {.gives_up_early = true}).starts_with("missed run"));
+}
+
+TEST_CASE("a waiter that cannot cancel its start backs off while the job is paused") {
+  CHECK_SCENARIO(R"(
+nodes 1   ttl 500ms   hosts 1
+0s     node 1 loses the replica
+0s     a runs a job of 1s, once for X, waiting 10s, outage limit 10s
+10ms   node 1 rejects writes
+10ms   the job is paused on node 1
+5s     faults end
+expect a ends with 0
+)");
+}
+
+TEST_CASE("one waiter outlasts a missing replica, although each sees the keys of the others") {
+  const std::string scenario = R"(
+nodes 1   ttl 30s   hosts 3
+0s     node 1 loses the replica
+0s     a runs a job of 1s, once for X, 1 attempt, waiting 3s, outage limit 20s
+0.4s   b runs a job of 1s, once for X, 1 attempt, waiting 3s, outage limit 20s
+0.8s   c runs a job of 1s, once for X, 1 attempt, waiting 3s, outage limit 20s
+)";
+  CHECK_SCENARIO(scenario + "15s faults end\nexpect 1 job\nexpect 0 errors\n");
+  CHECK_SCENARIO(scenario + "expect 0 jobs\nexpect 1 error\n");
 }
 
 TEST_CASE("a run tries again if one key expires while the vote waits for another server") {

@@ -61,8 +61,10 @@ core::Outcome Server::execute(const Message& message) {
     case core::RequestKind::heal:
       return message.request.reads_starts ? acquire_once(message) : acquire(message);
     case core::RequestKind::renew:
-      return renew(message);
+      return has(WriteFault::rejected) && matches_token(message) ? write_error() : renew(message);
     case core::RequestKind::release:
+      if (has(WriteFault::rejected) && (matches_token(message) || message.request.start))
+        return write_error();
       record_start(message);
       record_release(message);
       if (message.request.hand_over && message.request.notifies_all)
@@ -150,6 +152,8 @@ core::Outcome Server::acquire(const Message& message, bool finished) {
     if (held != nullptr) drop_key(message.run, slot);
     if (plan.broken.rejects_but_sets) set_key(message);
     return outcome;
+  } else if (refuses_new_keys()) {
+    return write_error();
   } else {
     const std::uint64_t min_fence = heals ? message.request.fence.get() : message.floor;
     std::uint64_t& counter = data_.slots[slot].counter;
@@ -200,6 +204,7 @@ core::Outcome Server::acquire_once(const Message& message) {
   const bool finished =
       message.request.reads_only || record().is_finished(id, run_name(message.run), limit);
   core::Outcome outcome = acquire(message, finished && !world_.plan.broken.finished_is_ignored);
+  if (outcome.reply_code == core::ReplyCode::failed && refuses_new_keys()) return outcome;
   if (outcome.reply_code == core::ReplyCode::granted) record_start(message);
   record().expires = local() + kRecordTtl;
   outcome.previous_run = previous_run(message);
@@ -300,6 +305,8 @@ core::Outcome Server::queue(const Message& message) {
     if (slot == 0 || held_by(*held).holder.remaining < outcome.holder.remaining)
       outcome = held_by(*held);
   }
+  if (refuses_new_keys()) return outcome;
+
   std::uint64_t ticket = message.request.ticket;
   if (ticket == 0) {
     const std::uint64_t last = waiters().empty() ? 0 : waiters().rbegin()->first;
@@ -359,8 +366,8 @@ void Server::drop_key(std::uint64_t by, std::uint32_t slot) {
   data_.slots[slot].key.reset();
 }
 
-void Server::set_foreign_key(Duration ttl) {
-  data_.slots[0].key = Key{kForeignClient, {}, local() + ttl, world_.schedule.now()};
+void Server::set_foreign_key(Duration ttl, std::uint32_t slot) {
+  data_.slots[slot].key = Key{kForeignClient, {}, local() + ttl, world_.schedule.now()};
 }
 
 void Server::evict_key(std::uint32_t slot) {
@@ -434,7 +441,7 @@ void Server::start() {
   running_ = true;
   ++starts_;
   started_at_ = local().ns() / kSecond;
-  last_fault_ = world_.schedule.now();
+  last_outage_ = world_.schedule.now();
   world_.record(Trace::kNone, "node %n is up again", index);
 }
 
@@ -445,13 +452,40 @@ void Server::hang(TimePoint until) {
 
 void Server::resume() {
   world_.record(Trace::kNone, "node %n resumes", index);
-  last_fault_ = std::max(last_fault_, std::min(hangs_until_, world_.schedule.now()));
+  last_outage_ = std::max(last_outage_, std::min(hangs_until_, world_.schedule.now()));
   hangs_until_ = TimePoint::past();
   world_.for_links_of(index, [](Link& link) { link.pump(); });
 }
 
-TimePoint Server::last_fault() const {
-  return running_ ? std::max(last_fault_, hangs_until_) : TimePoint::never();
+void Server::fail_writes(WriteFault fault, TimePoint until) {
+  static constexpr const char* kEvents[] = {"node %n runs out of memory", "node %n rejects writes",
+                                            "node %n loses its replica"};
+  world_.record(Trace::kNone, kEvents[static_cast<int>(fault)], index);
+  write_fault_ = fault;
+  writes_fail_until_ = until;
+}
+
+void Server::accept_writes() {
+  writes_fail_until_ = std::min(writes_fail_until_, world_.schedule.now());
+}
+
+bool Server::has(WriteFault fault) const {
+  return write_fault_ == fault && world_.schedule.now() < writes_fail_until_;
+}
+
+bool Server::refuses_new_keys() const {
+  return has(WriteFault::out_of_memory) || has(WriteFault::rejected);
+}
+
+core::Outcome Server::write_error() const {
+  core::Outcome outcome;
+  outcome.reply_code = core::ReplyCode::failed;
+  outcome.transient = has(WriteFault::rejected);
+  return outcome;
+}
+
+TimePoint Server::last_outage() const {
+  return running_ ? std::max(last_outage_, hangs_until_) : TimePoint::never();
 }
 
 }  // namespace redlock::sim

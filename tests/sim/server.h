@@ -58,6 +58,13 @@ enum class Memory {
   stale,  ///< the last snapshot
 };
 
+/// Why a server that answers reads cannot grant a lock.
+enum class WriteFault {
+  out_of_memory,    ///< OOM: no new key or queue entry, but renewals and releases work
+  rejected,         ///< NOREPLICAS: no write at all
+  missing_replica,  ///< writes are executed, but --wait-replicas times out; Link models that
+};
+
 class Server {
  public:
   /// Receives a notification. Returns false if the server knows that the subscriber is gone.
@@ -108,15 +115,21 @@ class Server {
   void hang(TimePoint until);
   void resume();
   TimePoint hangs_until() const { return hangs_until_; }
+  /// Replaces any current write fault by `fault`, which lasts until `until` or accept_writes().
+  void fail_writes(WriteFault fault, TimePoint until);
+  void accept_writes();
+  bool has(WriteFault fault) const;
+  /// The end of the last write fault; past() if there was none.
+  TimePoint writes_fail_until() const { return writes_fail_until_; }
   /// Writes a snapshot.
   void save() { snapshot_ = data_; }
-  /// Sets the first slot's key as a client other than redlock-run would.
-  void set_foreign_key(Duration ttl);
+  /// Sets the key of `slot` as a client other than redlock-run would.
+  void set_foreign_key(Duration ttl, std::uint32_t slot = 0);
   /// Deletes one key, without a restart.
   void evict_key(std::uint32_t slot);
   void set_ppm(std::int64_t ppm) { clock_.ppm = ppm; }
-  /// The end of the last fault; never() while the server is down.
-  TimePoint last_fault() const;
+  /// The end of the last crash or hang; never() while the server is down.
+  TimePoint last_outage() const;
   /// As reported by INFO.
   std::int64_t uptime_seconds() const;
 
@@ -157,6 +170,8 @@ class Server {
   bool matches_token(const Message& message);
   core::Outcome held_with_slots(std::uint32_t slot);
   core::Outcome held_by_pause();
+  bool refuses_new_keys() const;
+  core::Outcome write_error() const;
   void end_pause();
   std::optional<core::PastRun> previous_run(const Message& message) const;
   void record_release(const Message& message);
@@ -176,7 +191,9 @@ class Server {
   std::int64_t started_at_ = 0;  ///< in seconds, on the server's clock
   TimePoint hangs_until_ = TimePoint::past();
   TimePoint pause_ended_ = TimePoint::past();  ///< of a pause that is no longer stored
-  TimePoint last_fault_ = TimePoint::past();
+  TimePoint last_outage_ = TimePoint::past();
+  WriteFault write_fault_ = WriteFault::out_of_memory;
+  TimePoint writes_fail_until_ = TimePoint::past();
 };
 
 }  // namespace redlock::sim

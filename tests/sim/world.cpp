@@ -50,6 +50,7 @@ void World::end_faults() {
   for (const auto& server : servers) {
     server->start();
     server->resume();
+    server->accept_writes();
   }
   for (const auto& host : hosts) {
     for (const auto& link : host->links) link->heal();
