@@ -73,6 +73,15 @@ constexpr std::string_view kCertificateRemedy =
 constexpr std::string_view kKeyRemedy =
     "the key must be in PEM format, match --cert and have no passphrase";
 
+/// Loads the private key in `file` for the certificate of `context`. Returns 1 on success.
+int use_matching_key(SSL_CTX* context, const char* file) {
+  // A context has one certificate for each type of key, such as RSA. Loading a key selects that of
+  // its type, and so accepts a key of another type without comparing it.
+  const X509* const certificate = ::SSL_CTX_get0_certificate(context);
+  if (::SSL_CTX_use_PrivateKey_file(context, file, SSL_FILETYPE_PEM) != 1) return 0;
+  return ::X509_check_private_key(certificate, ::SSL_CTX_get0_privatekey(context));
+}
+
 // Common CA locations, because a static build also runs where OpenSSL's built-in paths are wrong.
 constexpr const char* kHashedDirectory = "/etc/ssl/certs";
 constexpr const char* kBundles[] = {"/etc/ssl/certs/ca-certificates.crt",
@@ -455,9 +464,8 @@ std::optional<Error> Tls::update_context() {
         });
     if (error) return error;
 
-    error = load_pem("--key:", options_.key, kKeyRemedy, [context](const char* name) {
-      return ::SSL_CTX_use_PrivateKey_file(context, name, SSL_FILETYPE_PEM);
-    });
+    error = load_pem("--key:", options_.key, kKeyRemedy,
+                     [context](const char* name) { return use_matching_key(context, name); });
     if (error) return error;
   }
 

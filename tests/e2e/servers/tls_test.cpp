@@ -50,6 +50,13 @@ void check_both(TlsServer& tls, const std::vector<std::string>& options, const s
   }
 }
 
+/// Returns the path of a new RSA key. All keys of `certificates` are for ECDSA.
+std::string rsa_key(const Certificates& certificates) {
+  const std::string path = certificates.file("rsa.key");
+  CHECK_EXIT(Launch({"openssl", "genrsa", "-out", path, "2048"}).run(), exit_with(0));
+  return path;
+}
+
 TEST_CASE("the certificate's chain and name are verified, and the error names the cause") {
   const Certificates good;
   const Certificates unknown;
@@ -175,6 +182,7 @@ TEST_CASE("unusable files are reported before connecting") {
       {{"--cert", "/no/such", "--key", certificate}, 78, "--cert"},
       {{"--cert", certificate, "--key", "/no/such"}, 78, "No such file or directory\n"},
       {{"--cert", certificate, "--key", certificates.file("other.key")}, 78, "match --cert"},
+      {{"--cert", certificate, "--key", rsa_key(certificates)}, 78, "match --cert"},
       {{"--cacert", der}, 78, "must be in PEM format"},
       {{"--cert", der, "--key", certificates.file("client.key")}, 78, "must be in PEM format"},
       {{"--cert", certificate, "--key", der}, 78, "must be in PEM format"},
@@ -363,6 +371,7 @@ TEST_CASE("a reconnect uses replaced certificates, or the previous ones if the f
     dir.write("key", read_file(from.file("server.key")));
   };
   install(before);
+  const std::string other_type = read_file(rsa_key(before));
   CHECK_EXIT(Launch({"openssl", "rehash", cas.path()}).run(), exit_with(0));
   Launch job = redlock({"-r", tls.url(), "--cert", dir.file("crt"), "--key", dir.file("key"),
                         "--ttl", "3s", "job", probe(), "await", dir.file("go")});
@@ -379,6 +388,8 @@ TEST_CASE("a reconnect uses replaced certificates, or the previous ones if the f
     tls.server.reset_counters();
     run.run_until([&] { return tls.server.script_calls() > 0; });
   };
+  dir.write("key", other_type);
+  reconnect();
   std::filesystem::rename(cas.path(), dir.file("moved"));
   dir.write("crt", "");
   reconnect();
