@@ -132,14 +132,33 @@ class PermissionChecks {
     add_rule(command == "eval" ? "+eval +get +set +pttl +pexpire +del" : "+" + command);
   }
 
+  /// Names the required commands that a script cannot call. Returns whether there are none.
+  bool check_disabled() {
+    std::vector<std::string> disabled;
+    for (const std::string_view name : kRequiredCommands) {
+      const std::string command(name);
+      if (redis::is_unknown_in_script(facts_.error_of(command)))
+        disabled.push_back(command_name(command));
+    }
+
+    if (disabled.empty()) return true;
+    add(Severity::bad, "locks",
+        fmt::format(
+            "the server does not support {}; remove each from rename-command in its configuration",
+            report::comma_separated(disabled)));
+    return false;
+  }
+
   /// Returns whether all commands that locking requires have succeeded.
   bool check_required() {
+    const bool has_all = check_disabled();
+
     std::string missing;
     std::string denial;
     for (const std::string_view name : kRequiredCommands) {
       const std::string command(name);
       const std::string error = facts_.error_of(command);
-      if (error.empty()) continue;
+      if (error.empty() || redis::is_unknown_in_script(error)) continue;
 
       const std::string reason = redis::classify_error(error).reason;
       if (redis::is_script_rejected(error)) {
@@ -156,7 +175,7 @@ class PermissionChecks {
       add_rules(missing, command, error);
     }
 
-    if (missing.empty()) return true;
+    if (missing.empty()) return has_all;
     add(Severity::bad, "rights",
         fmt::format("missing permissions ({}); {}", denial, acl_remedy(user_, missing.substr(1))));
     return false;

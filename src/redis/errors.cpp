@@ -47,6 +47,8 @@ constexpr std::string_view kCrossSlotRemedy =
     "sharding proxy, put a hash tag such as {job} into NAME";
 constexpr std::string_view kEvalRemedy =
     "locking requires EVAL; remove it from rename-command, or allow it in the ACL with +eval";
+constexpr std::string_view kDisabledRemedy =
+    "the server lacks a command that locking requires; remove it from rename-command";
 constexpr std::string_view kScriptRemedy =
     "a Tair proxy rejected the script; set its parameter script_check_enable to 0";
 constexpr std::string_view kDiskRemedy = "the server cannot write to disk; see its log";
@@ -105,8 +107,10 @@ constexpr std::array kErrors = {
     ErrorRow{"can't run this command", Match::phrase, Kind::refused, Cause::denied_by_acl},
     ErrorRow{"ACL failure in script", Match::phrase, Kind::refused, Cause::denied_by_acl},
     ErrorRow{"bad lua script", Match::phrase, Kind::refused, Cause::script_rejected, kScriptRemedy},
-    ErrorRow{"Unknown command called from", Match::phrase, Kind::refused},
-    ErrorRow{"Unknown Redis command called from", Match::phrase, Kind::refused},
+    ErrorRow{"Unknown command called from", Match::phrase, Kind::refused, Cause::unknown_in_script,
+             kDisabledRemedy},
+    ErrorRow{"Unknown Redis command called from", Match::phrase, Kind::refused,
+             Cause::unknown_in_script, kDisabledRemedy},
 };
 
 bool is_word_character(char c) {
@@ -315,6 +319,10 @@ bool is_wrong_type(std::string_view error) {
 
 bool is_script_rejected(std::string_view error) {
   return cause_of(error) == Cause::script_rejected;
+}
+
+bool is_unknown_in_script(std::string_view error) {
+  return cause_of(error) == Cause::unknown_in_script;
 }
 
 bool is_unspecified_denial(std::string_view error) {

@@ -36,15 +36,16 @@ struct Failure {
   /// The failures to which some caller reacts in a specific way.
   enum class Cause {
     other,
-    unauthenticated,   ///< see requires_authentication()
-    denied_by_acl,     ///< see is_denied_by_acl()
-    closing,           ///< the server closes the connection after this error
-    cross_slot,        ///< see is_cross_slot()
-    script_rejected,   ///< see is_script_rejected()
-    unknown_command,   ///< the server does not have the command
-    stale_connection,  ///< only a new connection can succeed, possibly to another node
-    invalid_key,       ///< see invalid_key()
-    missing_slots,     ///< see missing_slots()
+    unauthenticated,    ///< see requires_authentication()
+    denied_by_acl,      ///< see is_denied_by_acl()
+    closing,            ///< the server closes the connection after this error
+    cross_slot,         ///< see is_cross_slot()
+    script_rejected,    ///< see is_script_rejected()
+    unknown_command,    ///< the server does not have the command
+    unknown_in_script,  ///< see is_unknown_in_script()
+    stale_connection,   ///< only a new connection can succeed, possibly to another node
+    invalid_key,        ///< see invalid_key()
+    missing_slots,      ///< see missing_slots()
   };
 
   Kind kind = Kind::no_reply;
@@ -137,6 +138,8 @@ bool is_cross_slot(std::string_view error);
 bool is_wrong_type(std::string_view error);
 /// Whether a proxy has rejected the text of a script, so that only a simpler one can succeed.
 bool is_script_rejected(std::string_view error);
+/// Whether a script has called a command that the server lacks. Such an error does not name it.
+bool is_unknown_in_script(std::string_view error);
 
 /// The printable error text, without script locations and without the arguments that an "unknown
 /// command" error quotes, which may include a token or a password.

@@ -171,9 +171,7 @@ void AcquireLogger::on(const core::GaveUp& gave_up, TimePoint now) {
       log_unavailable(now);
       break;
     case core::Refusal::denied:
-      log_.error(fmt::format(
-          "{}access refused: {}; check user, password, certificates and ACL, or see --check",
-          retry_prefix(now), reasons_.of_servers(false, now)));
+      log_denied(now);
       break;
     case core::Refusal::misconfigured:
       log_.error(fmt::format("{}server cannot be used for locking: {}", retry_prefix(now),
@@ -371,6 +369,21 @@ void AcquireLogger::log_unavailable(TimePoint now) {
   }
 
   log_.error(timeout_prefix(now) + text);
+}
+
+void AcquireLogger::log_denied(TimePoint now) {
+  // A server that lacks a command has accepted the login.
+  bool may_be_login = false;
+  for (std::size_t i = 0; i < servers_.size(); ++i) {
+    const core::ServerReport& report = run_.lease().report(ServerIndex(i));
+    const bool refuses =
+        report.code_if_lasting.value_or(report.reply_code) == core::ReplyCode::refused;
+    if (refuses && !redis::is_unknown_in_script(report.reason)) may_be_login = true;
+  }
+
+  log_.error(fmt::format("{}access refused: {}; {}see --check", retry_prefix(now),
+                         reasons_.of_servers(false, now),
+                         may_be_login ? "check user, password, certificates and ACL, or " : ""));
 }
 
 /// Logs once that a server cannot notify waiters. That only slows the wait, so it is no warning.

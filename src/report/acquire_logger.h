@@ -54,6 +54,7 @@ class AcquireLogger {
   void log_ignored_options();
   void log_acquired(const core::Granted& granted, TimePoint now);
   void log_unavailable(TimePoint now);
+  void log_denied(TimePoint now);
   void log_polling_fallback(const core::ServerReply& reply);
   void log_hidden_pause(const core::ServerReply& reply);
   void warn_about_other_zone(const std::string& previous);

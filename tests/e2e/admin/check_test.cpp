@@ -45,6 +45,42 @@ TEST_CASE("--check passes a correctly configured server and leaves no keys") {
   CHECK(server.keys().empty());
 }
 
+/// The text of the failures in the category "locks" of a server on which `commands` are disabled.
+StringList lock_failures_without(const StringList& commands, const StringList& options = {}) {
+  StringList arguments;
+  for (const std::string& command : commands)
+    arguments.insert(arguments.end(), {"--rename-command", command, ""});
+  const RedisServer server({.arguments = arguments});
+  const ProcessResult result = redlock(server, {"--check", "--json"}).args(options).run();
+  CHECK_EXIT(result, exit_with(78));
+
+  StringList texts;
+  const auto json = nlohmann::json::parse(result.out);
+  for (const nlohmann::json& finding : json.at("servers").at(0).at("findings")) {
+    if (finding.at("about") == "locks") texts.push_back(finding.at("text"));
+  }
+  return texts;
+}
+
+TEST_CASE("--check names every required command that rename-command has disabled") {
+  const auto advice = [](const std::string& commands) {
+    return "the server does not support " + commands +
+           "; remove each from rename-command in its configuration";
+  };
+  CHECK(lock_failures_without({"PEXPIRE", "DEL"}) == StringList{advice("PEXPIRE, DEL")});
+  CHECK(lock_failures_without({"SET", "GET", "PTTL"}) == StringList{advice("GET, SET, PTTL")});
+
+  const StringList with_wait = lock_failures_without({"DEL", "WAIT"}, {"--wait-replicas", "1"});
+  REQUIRE(with_wait.size() == 2);
+  CHECK(with_wait[0] == advice("DEL"));
+  CHECK(contains(with_wait[1], "WAIT"));
+
+  // The server's own error names this command.
+  const StringList without_eval = lock_failures_without({"EVAL"});
+  REQUIRE(without_eval.size() == 1);
+  CHECK(without_eval[0].starts_with("cannot be acquired now: ERR unknown command"));
+}
+
 TEST_CASE("--check shows the servers, databases and prefix that hosts must have in common") {
   Quorum quorum(2);
   const auto sharing = [](const std::string& url, const StringList& options) {
