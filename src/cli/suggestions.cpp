@@ -26,7 +26,7 @@ constexpr Hint kFileHints[] = {
 /// Advice for options of other tools, and for our own options in the wrong place.
 constexpr Hint kHints[] = {
     {kServerNames, "use -r redis://HOST:PORT or REDLOCK_RUN_REDIS"},
-    {kPasswordNames, "use --password-file FILE or REDLOCK_RUN_PASSWORD"},
+    {kPasswordNames, "use --password-file FILE"},
     {"--cron", "use --schedule EXPR on the command line"},
     {"--config", "a configuration file cannot include another"},
     {"-=", "a flag takes no value"},  // the remainder of `-q=1`

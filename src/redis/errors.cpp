@@ -54,7 +54,7 @@ constexpr std::string_view kScriptRemedy =
 constexpr std::string_view kDiskRemedy = "the server cannot write to disk; see its log";
 constexpr std::string_view kMemoryRemedy = "increase the server's maxmemory";
 constexpr std::string_view kPasswordRemedy =
-    "the server requires a password; use REDLOCK_RUN_PASSWORD, --password-file or the URL";
+    "the server requires a password; use --password-file, or a URL in the configuration file";
 constexpr std::string_view kNestedPasswordRemedy =
     "the server requires a password, but the outer redlock-run removed any in REDLOCK_RUN_REDIS or "
     "REDLOCK_RUN_PASSWORD; put the password in a file and set REDLOCK_RUN_PASSWORD_FILE to its "

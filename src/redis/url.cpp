@@ -199,7 +199,7 @@ constexpr std::pair<std::string_view, std::string_view> kParameterReplacements[]
     {"ssl_certfile,ssl[local_cert]", "--cert FILE"},
     {"ssl_keyfile,ssl[local_pk]", "--key FILE"},
     {"sni,ssl[peer_name]", "--sni HOST"},
-    {"auth,pass", "--password-file FILE or REDLOCK_RUN_PASSWORD"},
+    {"auth,pass", "--password-file FILE"},
     {"prefix,keyprefix,key_prefix,namespace", "--prefix STR"},
     {"master_name,sentinelmasterid,redis_sentinel",
      "redis+sentinel://HOST:PORT/MASTER (rediss+sentinel with TLS)"},

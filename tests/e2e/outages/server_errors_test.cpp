@@ -122,7 +122,7 @@ TEST_CASE("a missing password with --slots exits 77 without retrying") {
   const std::string url = "redis://" + server.name();
   server.reset_counters();
   const Refused refused(redlock({"-r", url, "--slots", "2", "-w", "30s"}), 77);
-  CHECK(contains(refused.result.err, "REDLOCK_RUN_PASSWORD"));
+  CHECK(contains(refused.result.err, "use --password-file, or a URL in the configuration file)"));
   CHECK(refused.result.elapsed < milliseconds(10'000));
   CHECK(std::stoi(server.info("stats", "total_connections_received")) < 10);
 }

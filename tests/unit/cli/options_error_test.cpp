@@ -168,6 +168,8 @@ TEST_CASE("no option is suggested for a different word or an ambiguous abbreviat
 TEST_CASE("the equivalent is suggested for an option of another Redis client") {
   CHECK(contains(option_error({"--host", "x"}).message, "-r redis://HOST:PORT"));
   CHECK(contains(option_error({"--password", "x"}).message, "--password-file"));
+  // Cron mails its variables, and systemctl shows those of a unit.
+  CHECK(!contains(option_error({"--password", "x"}).message, "REDLOCK_RUN_PASSWORD"));
   CHECK(contains(usage_error({"-h", "localhost", "job", "true"}).message, "-r redis://HOST:PORT"));
 }
 

@@ -313,6 +313,12 @@ TEST_CASE("the address of a URL has no credentials, database or query, and sorte
   CHECK(address("unix:///run/s?password=secret") == "unix:///run/s");
 }
 
+TEST_CASE("the advice for another client's password parameter leads to a file") {
+  const std::string message = parse_error("redis://host?auth=secret");
+  CHECK(contains(message, "--password-file FILE"));
+  CHECK(!contains(message, "REDLOCK_RUN_PASSWORD"));
+}
+
 TEST_CASE("advice to use another scheme names its TLS form") {
   CHECK(contains(parse_error("rediss://h?master_name=locks"), "rediss+sentinel"));
   CHECK(contains(parse_error("rediss://h?addr=h2:6379"), "rediss+cluster"));
