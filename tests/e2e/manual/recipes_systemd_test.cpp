@@ -448,6 +448,14 @@ TEST_CASE("existing timer: a cleanup from ExecStopPost= runs once, however the j
   SUBCASE("stop") {
     host.systemctl("stop app-cleanup");
   }
+  for (const std::string signal : {"SIGINT", "SIGQUIT"}) {
+    SUBCASE(signal.c_str()) {
+      sandbox.write(drop_in_path(kCleanupService, "signal"),
+                    "[Service]\nKillSignal=" + signal + "\n");
+      host.systemctl("daemon-reload");
+      host.systemctl("stop app-cleanup");
+    }
+  }
 
   const SystemdHost second(sandbox);
   second.systemctl("start app-cleanup");
