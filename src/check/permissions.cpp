@@ -143,9 +143,8 @@ class PermissionChecks {
 
     if (disabled.empty()) return true;
     add(Severity::bad, "locks",
-        fmt::format(
-            "the server does not support {}; remove each from rename-command in its configuration",
-            report::comma_separated(disabled)));
+        fmt::format("the server does not support {}; correct its rename-command settings",
+                    report::comma_separated(disabled)));
     return false;
   }
 

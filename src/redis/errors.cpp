@@ -321,6 +321,10 @@ bool is_script_rejected(std::string_view error) {
   return cause_of(error) == Cause::script_rejected;
 }
 
+bool is_unknown_command(std::string_view error) {
+  return cause_of(error) == Cause::unknown_command || is_unknown_in_script(error);
+}
+
 bool is_unknown_in_script(std::string_view error) {
   return cause_of(error) == Cause::unknown_in_script;
 }

@@ -372,13 +372,13 @@ void AcquireLogger::log_unavailable(TimePoint now) {
 }
 
 void AcquireLogger::log_denied(TimePoint now) {
-  // A server that lacks a command has accepted the login.
+  // Omit the advice on the login if the only cause is a missing command.
   bool may_be_login = false;
   for (std::size_t i = 0; i < servers_.size(); ++i) {
     const core::ServerReport& report = run_.lease().report(ServerIndex(i));
     const bool refuses =
         report.code_if_lasting.value_or(report.reply_code) == core::ReplyCode::refused;
-    if (refuses && !redis::is_unknown_in_script(report.reason)) may_be_login = true;
+    if (refuses && !redis::is_unknown_command(report.reason)) may_be_login = true;
   }
 
   log_.error(fmt::format("{}access refused: {}; {}see --check", retry_prefix(now),

@@ -64,8 +64,7 @@ StringList lock_failures_without(const StringList& commands, const StringList& o
 
 TEST_CASE("--check names every required command that rename-command has disabled") {
   const auto advice = [](const std::string& commands) {
-    return "the server does not support " + commands +
-           "; remove each from rename-command in its configuration";
+    return "the server does not support " + commands + "; correct its rename-command settings";
   };
   CHECK(lock_failures_without({"PEXPIRE", "DEL"}) == StringList{advice("PEXPIRE, DEL")});
   CHECK(lock_failures_without({"SET", "GET", "PTTL"}) == StringList{advice("GET, SET, PTTL")});

@@ -89,14 +89,17 @@ TEST_CASE("the page explains the messages about an unusable server") {
   });
 }
 
-TEST_CASE(
-    "the page explains the message about a disabled command, which does not blame the password") {
-  const RedisServer server(
-      {.arguments = {"--rename-command", "PEXPIRE", "", "--rename-command", "DEL", ""}});
-  const ProcessResult result = redlock(server, {"-q", "--schedule", "@daily", "job", "true"}).run();
-  CHECK_EXIT(result, exit_with(77));
-  check_entry(result.err, "rename-command");
-  CHECK_MESSAGE(!contains(result.err, "password"), result.err);
+TEST_CASE("the page explains the message about a disabled command, which blames no password") {
+  for (const std::string command : {"PEXPIRE", "EVAL", "WAIT"}) {
+    CAPTURE(command);
+    const RedisServer server({.arguments = {"--rename-command", command, ""}});
+    const ProcessResult result =
+        redlock(server, {"-q", "--schedule", "@daily", "--wait-replicas", "1", "job", "true"})
+            .run();
+    CHECK_EXIT(result, exit_with(77));
+    check_entry(result.err, command == "WAIT" ? "access refused" : "rename-command");
+    CHECK_MESSAGE(!contains(result.err, "password"), result.err);
+  }
 }
 
 TEST_CASE("the page explains the messages about TLS, and its remedies work") {
