@@ -99,10 +99,11 @@ class Checks {
     TimePoint confirmed = TimePoint::past();  ///< send time of the last successful renewal
     core::Attempt carried;                    ///< the last attempt whose key was set
     core::Attempt acknowledged;               ///< `carried` when the last grant reached the run
-    std::string holder;                       ///< the token in the last reply that named one
-    std::vector<Message> pending;             ///< requests awaiting a reply
-    std::deque<TimePoint> request_times;      ///< renewals and heals within the last TTL
-    std::deque<TimePoint> waiting_times;      ///< requests before the grant, within the last second
+    core::Attempt unanswered;             ///< the last attempt that was released before its reply
+    std::string holder;                   ///< the token in the last reply that named one
+    std::vector<Message> pending;         ///< requests awaiting a reply
+    std::deque<TimePoint> request_times;  ///< renewals and heals within the last TTL
+    std::deque<TimePoint> waiting_times;  ///< requests before the grant, within the last second
   };
   /// The current run of a host.
   struct RunState {
@@ -160,6 +161,7 @@ class Checks {
   void record_holder(const Host& host, std::size_t server, std::uint32_t slot,
                      const std::string& holder);
   void check_held(const Host& host);
+  bool may_miss_silently(const Host& host);
   void leave_contest(const Host& host, const core::Verdict& verdict);
   void check_missed_run(const Host& host);
 

@@ -87,6 +87,29 @@ void Checks::check_held(const Host& host) {
   }
 }
 
+/// The limits of the second guarantee: a waiter reports the holder that it has just seen, although
+/// the other runs may have skipped the job because of its own key.
+bool Checks::may_miss_silently(const Host& host) {
+  if (host.command().wait == Duration()) return false;
+  const RunState& run = state_of(host);
+  const TimePoint now = world_.schedule.now();
+
+  // With several servers, its last vote can be split between unreplicated keys.
+  const bool lacks_replica = std::ranges::any_of(
+      world_.servers, [](const auto& server) { return server->has(WriteFault::missing_replica); });
+  if (lacks_replica && host.links.size() > 1) return true;
+
+  // Otherwise its last attempt must have got no reply. A longer wait for a replica is reported.
+  const bool has_link_fault = std::ranges::any_of(host.links, [&host](const auto& link) {
+    return link->last_outage() >= host.attempt_began();
+  });
+  const auto unanswered = static_cast<std::size_t>(
+      std::ranges::count(run.servers, host.attempt(), &ServerState::unanswered));
+  const bool is_aborted = unanswered * 2 >= host.links.size() &&
+                          (!lacks_replica || now < host.attempt_began() + kBriefAttempt);
+  return (has_link_fault || is_aborted) && now < run.last_held + kMaxHolderAge;
+}
+
 /// The first and the second guarantee.
 void Checks::leave_contest(const Host& host, const core::Verdict& verdict) {
   const bool has_free_slot = contest_.taken_slots.size() < world_.plan.slots;
@@ -96,25 +119,8 @@ void Checks::leave_contest(const Host& host, const core::Verdict& verdict) {
   const std::optional<Duration>& late_in = host.command().late_in;
   const bool is_late = late_in && host.began() + *late_in <= world_.schedule.now();
 
-  // A waiter whose last attempt gets no reply reports the holder that it has just seen. See
-  // "Liveness" in redlock-run-limits(7).
-  const bool has_link_fault = std::ranges::any_of(host.links, [&host](const auto& link) {
-    return link->last_outage() >= host.attempt_began();
-  });
-  const bool is_cut_off = host.command().wait > Duration() && has_link_fault &&
-                          world_.schedule.now() < state_of(host).last_held + kMaxHolderAge;
-
-  // While a replica is missing, so does a waiter that has only just set its key or, with
-  // several servers, whose last vote is split between unreplicated keys.
-  const bool lacks_replica = std::ranges::any_of(
-      world_.servers, [](const auto& server) { return server->has(WriteFault::missing_replica); });
-  const bool has_just_set_key = state_of(host).servers[0].carried == host.attempt() &&
-                                world_.schedule.now() < host.attempt_began() + kBriefAttempt;
-  const bool misses_replica = host.command().wait > Duration() && lacks_replica &&
-                              (host.links.size() > 1 || has_just_set_key);
-
   const bool is_skipped =
-      verdict.ending == core::Ending::held && !is_late && !is_cut_off && !misses_replica;
+      verdict.ending == core::Ending::held && !is_late && !may_miss_silently(host);
   if (is_skipped && ++contest_.skipped == contest_.started) {
     violate(Check::silent_miss, "all contenders report a holder, and none has run the job");
   }

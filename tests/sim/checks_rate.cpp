@@ -31,6 +31,9 @@ void slide(std::deque<TimePoint>& window, TimePoint now, Duration span) {
 
 void Checks::on_request(const Host& host, std::size_t entry, const Message& message) {
   ServerState& known = state_of(host).servers[entry];
+  const bool awaits_acquire =
+      !known.pending.empty() && known.pending.front().request.kind == core::RequestKind::acquire;
+  if (awaits_acquire) known.unanswered = known.pending.front().request.attempt;
   check_pending(host, known, message);
   const bool held = message.request.kind == core::RequestKind::renew ||
                     message.request.kind == core::RequestKind::heal;

@@ -348,6 +348,21 @@ expect a ends with 0
 )");
 }
 
+TEST_CASE("a waiter whose last reply is slow reports the holder that it has just seen") {
+  // The grant for a is too late for its lease, and that for b is too late for its wait.
+  CHECK_SCENARIO(R"(
+nodes 1   ttl 500ms   hosts 2
+0s     node 1 replies 350ms late
+0s     a runs a job of 1s, without waiting
+15ms   node 1 replies 30ms late
+20ms   b runs a job of 1s, waiting 600ms
+370ms  node 1 replies 330ms late
+expect a ends with held
+expect b ends with held
+expect 0 jobs
+)");
+}
+
 TEST_CASE("one waiter outlasts a missing replica, although each sees the keys of the others") {
   const std::string scenario = R"(
 nodes 1   ttl 30s   hosts 3
