@@ -19,6 +19,12 @@
 namespace redlock::test {
 namespace {
 
+/// False if the process has ended, as when --max-run expires on a busy machine before it blocks.
+bool is_uninterruptible(pid_t pid) {
+  const auto stat = process_stat(pid);
+  return stat && stat->state == 'D';
+}
+
 /// A job that blocks on the frozen disk, with a child that ignores SIGTERM and does not block.
 struct StuckJob {
   RedisServer server;
@@ -42,7 +48,7 @@ struct StuckJob {
     const pid_t command = run.command();
     disk.freeze();
     touch(go);
-    REQUIRE(wait_until([command] { return process_stat(command)->state == 'D'; }));
+    REQUIRE(wait_until([command] { return is_uninterruptible(command); }));
     return command;
   }
 
@@ -53,7 +59,7 @@ struct StuckJob {
 
   void check_stuck(const ProcessResult& result, pid_t command) {
     CHECK_EXIT(result, exit_with(123));
-    CHECK(process_stat(command)->state == 'D');
+    CHECK(is_uninterruptible(command));
     CHECK(contains(result.err, "pid " + std::to_string(command) + " (probe, uninterruptible)"));
     CHECK(contains(result.err, "could not kill"));
     CHECK(contains(result.err, phrase::kNotReleased));
@@ -74,7 +80,7 @@ TEST_CASE("an unkillable process is reported with status 123, and the lock is le
   CHECK(left > 0);
   Run contender = redlock(job.server, {"-w", "30s", "job", "true"}).start();
   CHECK(wait_until([&] { return !job.server.exists(kJobKey) || contender.ended(); }));
-  CHECK(process_stat(command)->state == 'D');
+  CHECK(is_uninterruptible(command));
   CHECK_EXIT(contender.wait(), exit_with(0));
   job.disk.thaw();
   CHECK(wait_until([command] { return !is_running(command); }));
