@@ -229,8 +229,9 @@ void OccurrenceChecks::check_cancelled(const Host& host) {
 void OccurrenceChecks::check_prompt_exit(const Host& host, const Facts& facts) {
   const Plan& plan = world_.plan;
   Duration limit = plan.max_connect_time + plan.max_delay * 12 + Duration::milliseconds(100);
-  if (host.command().wait == Duration() && host.attempt().get() > 1) {
-    // Without a wait there are no notifications, and a pause takes up to this long.
+  if (host.began() + host.command().wait <= host.attempt_began() && host.attempt().get() > 1) {
+    // Without a wait, or after its end, there are no notifications, and a pause takes up to this
+    // long.
     limit = limit + Duration::milliseconds(500);
   } else if (views_.at(host.index).follows_backoff) {
     limit = limit + std::max(plan.timing.ttl / 10, Duration::milliseconds(200)) * 3 / 2;

@@ -207,4 +207,19 @@ expect 2 jobs
 )");
 }
 
+TEST_CASE("a run whose wait has ended before the holder records its start polls for the result") {
+  CHECK_SCENARIO(R"(
+nodes 3   ttl 30s   hosts 2
+0s     faults end
+0s     every node hangs
+0s     a runs a job of 1ms, once for X
+10ms   a cannot receive from every node
+10ms   every node resumes
+20ms   b runs a job of 1s, once for X, waiting 20ms, outage limit 10s
+0.9s   a reaches every node again
+expect b ends with already done
+expect b ends by 1.5s
+)");
+}
+
 }  // namespace redlock::sim
