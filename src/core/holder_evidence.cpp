@@ -40,6 +40,10 @@ void HolderEvidence::prefer_confirmed() {
   if (!latest_ || (latest_->holder.is_pause && !confirmed_->holder.is_pause)) latest_ = confirmed_;
 }
 
+bool HolderEvidence::has_recent_holder(const LeaseContext& context) const {
+  return latest_ && latest_->received_at + max_evidence_age(context) >= context.now;
+}
+
 bool HolderEvidence::is_among(const Starts& starts) const {
   return latest_ && std::ranges::count(starts, latest_->holder.id, &Start::run) > 0;
 }

@@ -29,6 +29,8 @@ class HolderEvidence {
   const std::optional<ServerReport>& latest() const { return latest_; }
   /// Whether the lease of the latest() holder may still be valid.
   bool may_be_held(TimePoint now) const { return latest_ && latest_->may_be_held(now); }
+  /// Whether latest() is no older than max_evidence_age(), even if that holder's lease has ended.
+  bool has_recent_holder(const LeaseContext& context) const;
   /// Whether any attempt has found the lock held (AttemptReplies::is_held_by_other).
   bool was_held() const { return !first_held_at_.is_never(); }
   /// Whether the latest() holder has made one of these starts.

@@ -184,9 +184,19 @@ void Lease::give_up(Refusal why) {
 
   const std::optional<ServerReport>& report = last_held();
   context_.effects.emplace_back(GaveUp{.why = why,
-                                       .seen_held = evidence_.may_be_held(now()),
+                                       .may_be_held = may_be_held(why),
                                        .paused = report && report->holder.is_pause,
                                        .late = is_late()});
+}
+
+/// See GaveUp::may_be_held. While the servers answer, the end of a reservation, cooldown or lease
+/// only means that the lock is changing hands. After a denial or in an outage, the other runs
+/// probably cannot acquire it either.
+bool Lease::may_be_held(Refusal why) const {
+  if (evidence_.may_be_held(now())) return true;
+
+  const bool servers_answer = why != Refusal::denied && !retry_.has_lost_servers();
+  return servers_answer && evidence_.has_recent_holder(context_);
 }
 
 void Lease::on(const Suspend& suspend) {

@@ -153,6 +153,7 @@ class Lease {
   void begin_rollback(TimePoint deadline, bool hands_over);
   void finish_rollback();
   void give_up(Refusal why);
+  bool may_be_held(Refusal why) const;
   void begin_backoff();
   void join_queue(std::size_t server);
   void check_validity(TimePoint before);

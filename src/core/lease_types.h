@@ -145,8 +145,8 @@ struct Retaken {
 };
 struct GaveUp {
   Refusal why;
-  /// A server reported a holder whose lease may still be valid.
-  bool seen_held = false;
+  /// A reported holder, or its successor, may have the lock, so COMMAND must not start without it.
+  bool may_be_held = false;
   /// The last reported holder is a pause (--pause).
   bool paused = false;
   /// --max-delay has passed, so COMMAND must not start any more, even without the lock.

@@ -19,6 +19,8 @@ constexpr Duration kRecoveryTime = kMaxOutageBackoff + Duration::seconds(1);
 /// An attempt that waits this long for its servers has seen an outage even if it gets its replies,
 /// as when TCP has retransmitted its packets. It is the longest default node timeout.
 constexpr Duration kMinSilentOutage = Duration::seconds(2);
+/// Healthy servers and their replicas complete an attempt within this time, even if distant.
+constexpr Duration kMaxHealthyAttempt = Duration::seconds(1);
 /// A healthy replica acknowledges a write within this time, unless it is very distant.
 constexpr Duration kMinReplicaWait = Duration::milliseconds(100);
 /// After kMaxRapidAttempts that each begin within kRapidAttemptInterval of the previous one, a
@@ -179,6 +181,10 @@ bool RetryPolicy::takes_fallback(const LeaseContext& context,
 
 bool RetryPolicy::waits_for_servers(TimePoint now) const {
   return lacks_servers_ && may_retry() && now < outage_deadline_;
+}
+
+bool RetryPolicy::has_lost_servers() const {
+  return lacks_servers_ || vote_duration_ >= kMaxHealthyAttempt;
 }
 
 bool RetryPolicy::had_recent_outage(TimePoint now) const {

@@ -68,6 +68,9 @@ class RetryPolicy {
 
   /// Whether the last attempt has failed for lack of servers, and is repeated: an outage.
   bool waits_for_servers(TimePoint now) const;
+  /// Whether the last complete attempt has failed for lack of servers, or a later one was aborted
+  /// after so long a wait that the end of --wait does not explain it.
+  bool has_lost_servers() const;
   bool has_seen_outage() const { return has_seen_outage_; }
   /// Whether an outage has ended only seconds ago, within the outage limit. Other runs may not have
   /// retried yet, and have a key or a start from a lost reply, or from a release that has failed.
