@@ -78,10 +78,14 @@ std::size_t AttemptReplies::max_holder_count(const LeaseContext& context) const 
 }
 
 bool AttemptReplies::is_held_by_other(const LeaseContext& context) const {
-  if (max_holder_count(context) < context.quorum()) return false;
-  if (context.config.slots == 1) return true;
+  return confirmation_count(context) >= context.quorum();
+}
 
-  for (std::uint32_t slot = 0; slot < context.config.slots; ++slot) {
+std::size_t AttemptReplies::confirmation_count(const LeaseContext& context) const {
+  std::size_t min_count = max_holder_count(context);
+  if (context.config.slots == 1) return min_count;
+
+  for (std::uint32_t slot = 0; slot < context.config.slots && min_count > 0; ++slot) {
     std::map<std::string, std::size_t> counts;
     std::size_t max_count = 0;
     for (std::size_t i = 0; i < answers_.size(); ++i) {
@@ -91,15 +95,16 @@ bool AttemptReplies::is_held_by_other(const LeaseContext& context) const {
       ++count;
       max_count = std::max(max_count, count);
     }
-    if (max_count < context.quorum()) return false;
+    min_count = std::min(min_count, max_count);
   }
-  return true;
+  return min_count;
 }
 
 std::size_t AttemptReplies::free_slot_count(const LeaseContext& context, std::uint32_t slot) const {
   return context.count([&](std::size_t i) {
     const std::vector<std::string>& holders = context.servers[i].report().holder.slots;
-    return has_replied(i) && slot < holders.size() && holders[slot].empty();
+    return has_replied(context, i, ReplyCode::held) && slot < holders.size() &&
+           holders[slot].empty();
   });
 }
 

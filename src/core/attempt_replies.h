@@ -48,7 +48,11 @@ class AttemptReplies {
   std::size_t max_holder_count(const LeaseContext& context) const;
   /// Whether a quorum reports the same holder; with several slots, for every slot.
   bool is_held_by_other(const LeaseContext& context) const;
-  /// How many servers have reported that `slot` is free.
+  /// How many servers report the same holder; with several slots, the minimum over all slots.
+  std::size_t confirmation_count(const LeaseContext& context) const;
+  /// How many servers have refused the attempt, and reported that `slot` is free. The list in a
+  /// grant only confirms holders: with it, the losers of a split vote would all choose the same
+  /// slot, and try it at once.
   std::size_t free_slot_count(const LeaseContext& context, std::uint32_t slot) const;
   /// The slot that most servers report free. A tie is broken randomly, so that runs which start
   /// together rarely collide.

@@ -125,8 +125,10 @@ struct KeyHolder {
   std::string id;
   /// Time until the key expires; infinite if it has no TTL.
   Duration remaining;
-  /// acquire, heal: for a lock with several slots, the `id` of each slot's holder, empty for a free
-  /// one. `token` and `remaining` are then those of the slot that expires first.
+  /// acquire, heal: for a lock with several slots, the `id` of each slot's holder.
+  /// - held: a free slot is empty. `token` and `remaining` are those of the first slot to expire.
+  /// - granted: only with several servers, and no other member is set. A slot is also empty if its
+  ///   key is not a string. The granted slot has this run's own ID.
   std::vector<std::string> slots;
   /// For a lock with several slots: the time until the key of the requested slot expires.
   /// `is_running` and `is_retained` refer to that slot too.
@@ -148,7 +150,7 @@ struct Outcome {
   FencingToken fence;
   /// renew, if granted: the server's fencing counter has reached Request::fence.
   bool raised = false;
-  /// held, foreign: what occupies the key.
+  /// held, foreign: what occupies the key. For granted, see KeyHolder::slots.
   KeyHolder holder;
   /// failed, unknown: the cause is usually temporary (a timeout, LOADING, a failover).
   bool transient = false;

@@ -100,6 +100,7 @@ struct ScriptValues {
   std::string slot_suffix() const {
     return "#" + std::to_string(lease.slot_of(request.attempt) + 1);
   }
+  std::string lists_holders() const { return lease.multiple_servers ? "1" : "0"; }
   /// SLOT for lib/notify.lua.
   std::string notified_slot() const {
     return lease.has_slots() ? ":" + std::to_string(lease.slot_of(request.attempt)) : "";
@@ -148,7 +149,7 @@ Command call_acquire_slot(const ScriptValues& v) {
       scripts::kAcquireSlot,
       v.with_slot_keys({v.lock_key(), v.history_key(), v.fence_key(), v.pause_key()}),
       {v.token(), v.ttl_ms(), v.min_fence(), v.min_uptime(), v.pause_check(), v.uses_history(),
-       v.slot_suffix()});
+       v.slot_suffix(), v.lists_holders()});
 }
 
 Command call_acquire_once(const ScriptValues& v) {
@@ -268,28 +269,34 @@ bool has_types(const Reply& reply, const std::vector<Reply::Kind>& types) {
          std::ranges::equal(reply.elements, types, {}, &Reply::kind);
 }
 
-/// Builds the outcome for a key that another client holds. `reply_code` is held or foreign.
-Outcome held_by(ReplyCode reply_code, const Reply& pttl, const Reply& holder) {
-  Outcome outcome = make_outcome(reply_code);
-  outcome.holder.remaining = remaining_from(pttl.integer);
-  outcome.holder.token = holder.text.substr(0, kMaxHolderBytes);
+/// Describes the holder of a key with this value, except for the time until it expires.
+core::KeyHolder holder_of(const Reply& value) {
+  core::KeyHolder holder;
+  holder.token = value.text.substr(0, kMaxHolderBytes);
 
-  if (parse_pause(outcome.holder.token)) {
-    outcome.holder.is_pause = true;
-    outcome.holder.notifies_next = true;
+  if (parse_pause(holder.token)) {
+    holder.is_pause = true;
+    holder.notifies_next = true;
     // All pauses get one ID, so that servers with different pauses agree that the job is paused.
-    outcome.holder.id = "pause";
-    return outcome;
+    holder.id = "pause";
+    return holder;
   }
 
   // Give the holder an ID that is the same on all servers: for a run its run ID, because the
   // attempt in its token may differ; for another client the key's whole value.
-  const std::optional<Holder> parsed = parse_holder(outcome.holder.token);
-  outcome.holder.is_running = parsed && !parsed->finished;
-  outcome.holder.is_retained = parsed && parsed->finished;
-  outcome.holder.notifies_next = parsed.has_value() || is_reservation(outcome.holder.token);
-  const std::string& token = outcome.holder.token;
-  outcome.holder.id = outcome.holder.notifies_next ? token.substr(0, token.find('.')) : token;
+  const std::optional<Holder> parsed = parse_holder(holder.token);
+  holder.is_running = parsed && !parsed->finished;
+  holder.is_retained = parsed && parsed->finished;
+  holder.notifies_next = parsed.has_value() || is_reservation(holder.token);
+  holder.id = holder.notifies_next ? holder.token.substr(0, holder.token.find('.')) : holder.token;
+  return holder;
+}
+
+/// Builds the outcome for a key that another client holds. `reply_code` is held or foreign.
+Outcome held_by(ReplyCode reply_code, const Reply& pttl, const Reply& value) {
+  Outcome outcome = make_outcome(reply_code);
+  outcome.holder = holder_of(value);
+  outcome.holder.remaining = remaining_from(pttl.integer);
   return outcome;
 }
 
@@ -301,6 +308,27 @@ void set_server_id(const std::string& server, Outcome& outcome) {
 
 ParsedReply absent(ReplyCode reply_code) {
   return {make_outcome(reply_code), FollowUp::confirm_absence};
+}
+
+/// Parses an OK reply, which may end with the previous run, and then the holder of each slot.
+ParsedReply parse_granted(const Reply& reply) {
+  constexpr std::size_t kPreviousRun = 3;
+  const std::vector<Reply>& elements = reply.elements;
+  std::vector<Reply::Kind> types{kInteger, kText, kText};
+  while (types.size() < elements.size()) types.push_back(kText);
+  if (!has_types(reply, types)) return unexpected();
+
+  const std::optional<std::uint64_t> fence = parse_integer<std::uint64_t>(elements[1].text);
+  if (!fence) return unexpected();
+
+  Outcome outcome = make_outcome(ReplyCode::granted);
+  outcome.fence = FencingToken(*fence);
+  set_server_id(elements[2].text, outcome);
+  if (elements.size() > kPreviousRun)
+    outcome.previous_run = parse_previous_run(elements[kPreviousRun].text);
+  for (std::size_t i = kPreviousRun + 1; i < elements.size(); ++i)
+    outcome.holder.slots.push_back(holder_of(elements[i]).id);
+  return {std::move(outcome)};
 }
 
 /// Parses a HELD reply. If it lists several slots, the outcome describes the first to expire.
@@ -338,17 +366,7 @@ std::string describe_uptime(std::int64_t uptime) {
 }
 
 ParsedReply parse_acquire(Code code, const Reply& reply) {
-  const bool has_previous_run = has_types(reply, {kInteger, kText, kText, kText});
-  if (code == Code::ok && (has_previous_run || has_types(reply, {kInteger, kText, kText}))) {
-    const std::optional<std::uint64_t> fence = parse_integer<std::uint64_t>(reply.elements[1].text);
-    if (!fence) return unexpected();
-    Outcome outcome = make_outcome(ReplyCode::granted);
-    outcome.fence = FencingToken(*fence);
-    set_server_id(reply.elements[2].text, outcome);
-    if (has_previous_run) outcome.previous_run = parse_previous_run(reply.elements[3].text);
-    return {std::move(outcome)};
-  }
-
+  if (code == Code::ok) return parse_granted(reply);
   if (code == Code::held) return parse_held(reply);
   if (code == Code::stale_attempt && has_types(reply, {kInteger})) {
     return {make_outcome(ReplyCode::failed, "a newer attempt of this run holds the key")};

@@ -52,12 +52,18 @@ void Checks::record_rejection(const Host& host, std::size_t server, const core::
     run.first_refused = std::min(run.first_refused, run.last_refused);
   }
 
-  if (!is_held) return;
-  run.last_held = world_.schedule.now();
-  if (world_.plan.slots == 1) record_holder(host, server, 0, outcome.holder.id);
+  if (is_held) run.last_held = world_.schedule.now();
+  if (is_held && world_.plan.slots == 1) record_holder(host, server, 0, outcome.holder.id);
   for (std::uint32_t slot = 0; slot < outcome.holder.slots.size(); ++slot) {
     const std::string& holder = outcome.holder.slots[slot];
-    if (!holder.empty()) record_holder(host, server, slot, holder);
+    if (holder.empty()) continue;
+
+    if (is_held) {
+      record_holder(host, server, slot, holder);
+    } else {
+      // The list in a grant can confirm a holder, but does not excuse a missed run.
+      run.holders[slot][holder][server] = world_.schedule.now();
+    }
   }
 }
 

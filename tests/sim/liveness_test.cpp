@@ -128,6 +128,24 @@ TEST_CASE("distant sites that compete for slots do not collide repeatedly") {
   }
 }
 
+TEST_CASE("two distant waiters both get a free slot while the third server is down") {
+  Plan plan = sites(3, 80);
+  plan.hosts = plan.slots = 2;
+  // Both slots become free at once, so the waiters retry together and split the vote.
+  const Faults third_is_down = [](World& world) {
+    for (const auto& server : world.servers) {
+      for (const std::uint32_t slot : {0U, 1U}) server->set_foreign_key(Duration::seconds(1), slot);
+    }
+    world.servers[2]->crash(Memory::kept);
+  };
+  for (plan.seed = 1; plan.seed <= test::full_or_quick(1'000U, 200U); ++plan.seed) {
+    CAPTURE(plan.seed);
+    const Report report = start_together(plan, third_is_down, Duration::seconds(5));
+    REQUIRE(violation_of(report) == "");
+    REQUIRE(report.counts.jobs == 2);
+  }
+}
+
 TEST_CASE("the job runs after any outage that ends within the connect timeout") {
   for (std::uint64_t seed = 1; seed <= test::full_or_quick(10'000U, 500U); ++seed) {
     CAPTURE(seed);

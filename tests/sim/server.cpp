@@ -166,6 +166,7 @@ core::Outcome Server::acquire(const Message& message, bool finished) {
       history().record_acquisition(run_name(message.run), message.request.attempt, slot, local());
     outcome.reply_code = core::ReplyCode::granted;
     outcome.fence = FencingToken(counter);
+    if (plan.servers > 1) outcome.holder.slots = held_with_slots(slot).holder.slots;
   }
   if (plan.servers > 1 || checks_uptime) {
     outcome.server_id = "s" + std::to_string(index) + "." + std::to_string(starts_);

@@ -198,5 +198,36 @@ TEST_CASE("if a leftover key blocks the free slot, every run names the server th
                         quorum[2].name() + ": connection refused");
 }
 
+TEST_CASE("slots that are retained on different majorities count as held") {
+  Quorum quorum(3);
+  for (const std::size_t slot : {1U, 2U}) {
+    const ProcessResult retained =
+        redlock({"-r", quorum[slot - 1].url(), "-r", quorum[slot].url(), "--min-uptime", "0",
+                 "--min-hold", "10m", "job#" + std::to_string(slot), "true"})
+            .run();
+    CHECK_EXIT(retained, exit_with(0));
+  }
+
+  for (const char* const wait : {"0", "1s"}) {
+    CAPTURE(wait);
+    const ProcessResult result = redlock(quorum, {"-q", "--slots", "2", "--min-hold", "10m", "-w",
+                                                  wait, "--on-error", "run", "job", "true"})
+                                     .run();
+    CHECK_REFUSED(result);
+    CHECK(result.out + result.err == "");
+  }
+}
+
+TEST_CASE("a free slot is acquired and released on a quorum although the ACL denies PTTL") {
+  Quorum quorum(3);
+  for (std::size_t i = 0; i < quorum.size(); ++i) {
+    quorum[i].command({"ACL", "SETUSER", "app", "on", ">secret", "~*", "&*", "+@all", "-pttl"});
+    quorum.set_url(i, quorum[i].url("app:secret"));
+  }
+
+  CHECK_EXIT(probe_job(quorum, {"--slots", "2"}, {"exit", "7"}).run(), exit_with(7));
+  CHECK(wait_until([&quorum] { return quorum.only_records_left(); }));
+}
+
 }  // namespace
 }  // namespace redlock::test

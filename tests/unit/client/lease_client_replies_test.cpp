@@ -247,6 +247,24 @@ TEST_CASE("with slots, the outcome lists every holder and describes the first sl
   CHECK(slots({resp::bulk("a"), resp::integer(1)}).reply_code == ReplyCode::misconfigured);
 }
 
+TEST_CASE("a grant may list the holder of every slot, after the previous run") {
+  const auto granted = [](std::vector<std::string> elements) {
+    std::vector<std::string> reply{resp::integer(1), resp::bulk("7"), resp::bulk("abc"),
+                                   resp::bulk("")};
+    reply.insert(reply.end(), elements.begin(), elements.end());
+    return exchange_with(RequestKind::acquire, resp::array(reply)).outcome;
+  };
+  const Outcome listed = granted({resp::bulk("a"), resp::bulk(""), resp::bulk(token_text(3))});
+  CHECK(listed.reply_code == ReplyCode::granted);
+  CHECK(listed.holder.slots == std::vector<std::string>{"a", "", kRunId});
+  CHECK(listed.holder.token.empty());
+  CHECK(!listed.previous_run);
+
+  CHECK(granted({}).reply_code == ReplyCode::granted);
+  CHECK(granted({}).holder.slots.empty());
+  CHECK(granted({resp::integer(1)}).reply_code == ReplyCode::misconfigured);
+}
+
 TEST_CASE("all attempts of a run have the same holder ID") {
   const auto holder_id = [](const std::string& token) {
     return exchange_with(RequestKind::acquire, resp::array({resp::integer(0), resp::integer(5),
