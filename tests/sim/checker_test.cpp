@@ -236,6 +236,15 @@ nodes 1   ttl 3s   hosts 2   slots 2
             .starts_with("silent miss"));
 }
 
+TEST_CASE("the false outage check detects a start without the lock after a stall of the runner") {
+  Plan plan;
+  plan.busy = true;
+  plan.min_hold = Duration::milliseconds(500);
+  plan.fault_period = Duration::seconds(5);
+  plan.runs_each = 10;
+  CHECK(count_detections(plan, Check::false_outage, [](Plan& p) { p.pauses = true; }) > 0);
+}
+
 TEST_CASE("the report checks detect failures that no host prints") {
   const std::pair<Check, Defects> cases[] = {
       {Check::unreported, {.history_is_hidden = true}},

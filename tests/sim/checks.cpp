@@ -10,12 +10,12 @@ namespace redlock::sim {
 
 const char* name_of(Check check) {
   static constexpr const char* kNames[kChecks] = {
-      "exclusion",      "validity",    "early start",  "outlived",         "foreign key",
-      "leaked key",     "heal",        "fencing",      "pending requests", "request rate",
-      "busy loop",      "wait",        "liveness",     "false loss",       "early exit",
-      "history",        "missed run",  "silent miss",  "false held",       "repeated",
-      "start limit",    "false start", "false done",   "false exhausted",  "false late",
-      "false recorded", "late skip",   "false paused", "unreported"};
+      "exclusion",  "validity",       "early start", "outlived",         "foreign key",
+      "leaked key", "heal",           "fencing",     "pending requests", "request rate",
+      "busy loop",  "wait",           "liveness",    "false loss",       "early exit",
+      "history",    "missed run",     "silent miss", "false held",       "false outage",
+      "repeated",   "start limit",    "false start", "false done",       "false exhausted",
+      "false late", "false recorded", "late skip",   "false paused",     "unreported"};
   return kNames[static_cast<int>(check)];
 }
 
@@ -138,6 +138,21 @@ void Checks::on_job_start(const Host& host, std::uint64_t fence) {
   slot.last_job_start = world_.schedule.now();
   occurrences.on_job_start(host);
   reports.on_job_start(host);
+}
+
+/// Such a job may overlap any other, so it must have a cause in the servers or the network.
+void Checks::on_unlocked_start(const Host& host) {
+  ++world_.counts.jobs;
+  contest_.job_ran = true;
+  world_.record(host.index, "job starts without the lock");
+
+  const bool had_fault = std::ranges::any_of(
+      host.links, [&host](const auto& link) { return link->last_fault() >= host.began(); });
+  const auto answers = static_cast<std::size_t>(
+      std::ranges::count(state_of(host).servers, true, &ServerState::has_answered));
+  if (had_fault || answers * 2 <= host.links.size()) return;
+  violate(Check::false_outage,
+          host_name(host.index) + " starts without the lock although the servers are healthy");
 }
 
 bool Checks::fencing_applies(const Host& host) const {

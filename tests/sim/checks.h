@@ -42,6 +42,7 @@ enum class Check {
   missed_run,        ///< if the lock is free and a quorum replies in time, a contender runs
   silent_miss,       ///< if a slot is free and no contender runs, one of them reports an error
   false_held,        ///< "held" implies that a quorum has just named one holder, for every slot
+  false_outage,      ///< no job starts without the lock if healthy servers have answered its run
   repeated,          ///< no job starts for an occurrence after its success is recorded
   start_limit,       ///< at most --attempts jobs start for an occurrence
   false_start,       ///< neither a lost vote nor a COMMAND that was not executed counts as a start
@@ -53,7 +54,7 @@ enum class Check {
   false_paused,      ///< "paused" implies that a quorum had a pause during the run
   unreported,        ///< no occurrence fails silently; see report_checks.h
 };
-inline constexpr int kChecks = 29;
+inline constexpr int kChecks = 30;
 
 const char* name_of(Check check);
 
@@ -78,6 +79,8 @@ class Checks {
   void granted(const Host& host);
   void on_run_end(const Host& host, const core::Verdict& verdict);
   void on_job_start(const Host& host, std::uint64_t fence);
+  /// Replaces on_job_start() for a job that --on-error run starts without the lock.
+  void on_unlocked_start(const Host& host);
   void on_job_end(const Host& host, core::CommandStatus status);
   void on_wakeup(const Host& host, std::uint64_t inputs, std::uint64_t effects);
   void on_request(const Host& host, std::size_t entry, const Message& message);
@@ -100,6 +103,7 @@ class Checks {
     core::Attempt carried;                    ///< the last attempt whose key was set
     core::Attempt acknowledged;               ///< `carried` when the last grant reached the run
     core::Attempt unanswered;             ///< the last attempt that was released before its reply
+    bool has_answered = false;            ///< it has granted the key, or reported a holder
     std::string holder;                   ///< the token in the last reply that named one
     std::vector<Message> pending;         ///< requests awaiting a reply
     std::deque<TimePoint> request_times;  ///< renewals and heals within the last TTL

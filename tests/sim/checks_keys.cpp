@@ -88,9 +88,11 @@ void Checks::on_reply(const Host& host, const core::ServerReply& reply) {
       break;
     case core::ReplyCode::granted:
       state_of(host).servers[server].acknowledged = state_of(host).servers[server].carried;
+      state_of(host).servers[server].has_answered = true;
       break;
     case core::ReplyCode::held:
       state_of(host).blocked_at = world_.schedule.now();
+      state_of(host).servers[server].has_answered = true;
       break;
     case core::ReplyCode::below_min_uptime:
     case core::ReplyCode::finished:
@@ -189,6 +191,10 @@ void Checks::check_leaked_keys(const Host& host) {
         const Key* const key = world_.servers[link->server()]->key(slot);
         if (key == nullptr || key->run != run || key->finished || key->revived) continue;
         if (link->last_fault() >= since) continue;
+        // A release that ends the wait for a distant replica needs a new connection, and the run
+        // may exit before it has one.
+        if (world_.plan.replica_delay > Duration() && link->last_abandoned_wait() >= since)
+          continue;
         violate(Check::leaked_key, "run " + std::to_string(run) + " leaked its key on node " +
                                        std::to_string(link->server() + 1));
       }

@@ -67,7 +67,11 @@ void Guard::start_unchecked(const Job& job) {
   job_alive_ = true;
   host_.job_began = world_.schedule.now();
   host_.job_ended = TimePoint::never();
-  world_.checks.on_job_start(host_, spawn_ ? spawn_->fence.get() : 0);
+  if (spawn_ && spawn_->attempt == core::Attempt()) {
+    world_.checks.on_unlocked_start(host_);
+  } else {
+    world_.checks.on_job_start(host_, spawn_ ? spawn_->fence.get() : 0);
+  }
   end_job_in(job.duration, {.value = job.status});
 }
 

@@ -32,6 +32,7 @@ struct Command {
   /// The part of --max-delay that is left when the run begins; negative if it begins late.
   std::optional<Duration> late_in = {};
   Duration outage_limit = {};  ///< see core::WaitLimits::outage
+  bool runs_unlocked = false;  ///< --on-error run
 };
 
 class Host {

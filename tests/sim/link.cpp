@@ -9,17 +9,17 @@
 namespace redlock::sim {
 
 Link::Link(World& world, Host& host, std::size_t entry, Server& server)
-    : world_(world), host_(host), entry_(entry), server_(server) {}
-
-Duration Link::distance() const {
-  return host_.index == server_.index ? Duration() : world_.plan.site_round_trip;
+    : world_(world), host_(host), entry_(entry), server_(server) {
+  const Plan& plan = world.plan;
+  if (host.index != server.index) distance_ = plan.site_round_trip;
+  if (plan.max_distance > Duration()) distance_ = distance_ + world.rng.up_to(plan.max_distance);
 }
 
 Duration Link::delay() const {
   const Plan& plan = world_.plan;
   const bool slow = plan.slow_one_in > 0 && !world_.is_fault_free(server_.index) &&
                     world_.rng.one_in(plan.slow_one_in);
-  return distance() / 2 + world_.rng.up_to(slow ? plan.max_slow_delay : plan.max_delay);
+  return distance_ / 2 + world_.rng.up_to(slow ? plan.max_slow_delay : plan.max_delay);
 }
 
 // --- the client
@@ -27,6 +27,7 @@ Duration Link::delay() const {
 void Link::send(const Message& message) {
   // Like the real client, abandons a WAIT, and sends the release over a new connection.
   if (replica_wait_) {
+    last_abandoned_wait_ = world_.schedule.now();
     fail_replica_wait();
     close();
     host_.post(core::ServerLink{ServerIndex(entry_), false});
@@ -49,7 +50,7 @@ void Link::set_limit(Duration limit) {
 void Link::connect() {
   connecting_ = true;
   connect_by_ = world_.schedule.now() + timeout_;
-  world_.schedule.in(distance() + world_.rng.up_to(world_.plan.max_connect_time),
+  world_.schedule.in(distance_ + world_.rng.up_to(world_.plan.max_connect_time),
                      [this, number = ++number_] { try_connect(number); });
 }
 
@@ -139,26 +140,36 @@ void Link::watch(std::uint64_t number) {
 }
 
 void Link::deliver_reply(const Reply& reply) {
-  if (reply.is_unreplicated) return wait_for_replica(reply.request);
+  const bool has_replica = reply.is_unreplicated || world_.plan.replica_delay > Duration();
+  if (reply.confirms_write && has_replica) return wait_for_replica(reply);
+  complete(reply.request, reply.outcome);
+}
+
+void Link::complete(core::RequestId request, const core::Outcome& outcome) {
+  replica_wait_.reset();
   if (!pending_.empty()) pending_.pop_front();
-  host_.post(core::ServerReply{ServerIndex(entry_), reply.request, reply.outcome});
+  host_.post(core::ServerReply{ServerIndex(entry_), request, outcome});
 }
 
 /// As client::ReplicationWait, which does not continue if a release has already been sent.
-void Link::wait_for_replica(core::RequestId request) {
-  replica_wait_ = request;
+void Link::wait_for_replica(const Reply& reply) {
+  replica_wait_ = reply.request;
   if (pending_.size() > 1) return fail_replica_wait();
 
-  world_.schedule.in(world_.plan.timing.node_timeout, [this, request, number = number_] {
-    if (number == number_ && replica_wait_ == request) fail_replica_wait();
+  const Plan& plan = world_.plan;
+  const Duration time =
+      reply.is_unreplicated ? plan.timing.node_timeout : std::max(plan.replica_delay, distance_);
+  world_.schedule.in(time, [this, reply, number = number_] {
+    if (number != number_ || replica_wait_ != reply.request) return;
+    reply.is_unreplicated ? fail_replica_wait() : complete(reply.request, reply.outcome);
   });
 }
 
 void Link::fail_replica_wait() {
-  Reply reply{.request = std::exchange(replica_wait_, std::nullopt).value()};
-  reply.outcome.reply_code = core::ReplyCode::failed;
-  reply.outcome.transient = true;
-  deliver_reply(reply);
+  core::Outcome outcome;
+  outcome.reply_code = core::ReplyCode::failed;
+  outcome.transient = true;
+  complete(replica_wait_.value(), outcome);
 }
 
 // --- the network
@@ -195,12 +206,12 @@ void Link::pump_requests(std::uint64_t number) {
       if (!message.occurrence.empty())
         server_.subscribe_to_occurrence(message.run, message.occurrence, subscriber);
     }
-    const bool is_unreplicated = server_.has(WriteFault::missing_replica) &&
-                                 message.request.kind != core::RequestKind::release &&
-                                 outcome.reply_code == core::ReplyCode::granted;
-    send_back(
-        number,
-        {.request = message.request.id, .outcome = outcome, .is_unreplicated = is_unreplicated});
+    const bool confirms_write = message.request.kind != core::RequestKind::release &&
+                                outcome.reply_code == core::ReplyCode::granted;
+    send_back(number, {.request = message.request.id,
+                       .outcome = outcome,
+                       .confirms_write = confirms_write,
+                       .is_unreplicated = server_.has(WriteFault::missing_replica)});
   }
   if (!connection.open && connection.requests.empty()) connections_.erase(it);
 }

@@ -47,6 +47,8 @@ class Link {
   TimePoint last_fault() const;
   /// The same without write faults, during which the server still replies.
   TimePoint last_outage() const;
+  /// When the client last closed the connection to end a WAIT; past() if it never has.
+  TimePoint last_abandoned_wait() const { return last_abandoned_wait_; }
 
  private:
   struct Reply {
@@ -55,7 +57,8 @@ class Link {
     core::Outcome outcome = {};
     bool hang_up = false;
     std::optional<core::Notified> notify = {};
-    bool is_unreplicated = false;  ///< it confirms a write that a missing replica does not get
+    bool confirms_write = false;   ///< --wait-replicas applies to it
+    bool is_unreplicated = false;  ///< a missing replica does not get that write
   };
   struct InFlight {
     TimePoint at;
@@ -82,18 +85,18 @@ class Link {
   void pump_requests(std::uint64_t number);
   void pump_replies(std::uint64_t number);
   void deliver_reply(const Reply& reply);
-  void wait_for_replica(core::RequestId request);
+  void complete(core::RequestId request, const core::Outcome& outcome);
+  void wait_for_replica(const Reply& reply);
   void fail_replica_wait();
   void send_back(std::uint64_t number, Reply what);
   void watch(std::uint64_t number);
   Duration delay() const;
-  /// The additional round-trip time between different sites.
-  Duration distance() const;
 
   World& world_;
   Host& host_;
   const std::size_t entry_;
   Server& server_;
+  Duration distance_;         ///< added to each round trip
   std::uint64_t number_ = 0;  ///< identifies the current connection or connection attempt
   Duration timeout_;
   TimePoint connect_by_;
@@ -108,6 +111,7 @@ class Link {
   TimePoint requests_blocked_until_ = TimePoint::past();
   TimePoint replies_blocked_until_ = TimePoint::past();
   TimePoint last_outage_ = TimePoint::past();
+  TimePoint last_abandoned_wait_ = TimePoint::past();
 };
 
 }  // namespace redlock::sim

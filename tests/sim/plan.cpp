@@ -136,4 +136,22 @@ Plan write_fault_plan_from_seed(std::uint64_t seed) {
   return plan;
 }
 
+Plan healthy_plan_from_seed(std::uint64_t seed) {
+  static constexpr std::size_t kServers[] = {1, 1, 3, 3, 3, 5};
+  Rng rng(seed * 2 + 1);
+  Plan plan;
+  plan.seed = seed;
+  plan.busy = true;
+  plan.timing = core::Timing::for_ttl(core::kDefaultTtl);
+  plan.servers = kServers[rng.draw() % std::size(kServers)];
+  plan.slots = static_cast<std::uint32_t>(rng.between(1, kMaxSlots));
+  plan.hosts = plan.slots + static_cast<std::size_t>(rng.between(1, 5));
+
+  plan.max_delay = plan.max_connect_time = rng.ms_between(1, 5);
+  if (rng.one_in(2)) plan.min_hold = rng.ms_between(0, 1500);
+  if (rng.one_in(3)) plan.replica_delay = rng.ms_between(50, 200);
+  if (!rng.one_in(4)) plan.max_distance = rng.ms_between(0, 80);
+  return plan;
+}
+
 }  // namespace redlock::sim

@@ -21,6 +21,9 @@
 //
 // False loss is checked only with FaultScope::minority and FaultScope::rolling, where a majority of
 // servers always retains its data and replies in time, and no process is paused or killed.
+//
+// With --on-error run, the check for a false outage assumes that the wait allows for one attempt,
+// and that the runner is not paused; see that option in redlock-run(1).
 #pragma once
 
 #include <cstdint>
@@ -107,6 +110,11 @@ struct Plan {
   Duration max_connect_time = Duration::milliseconds(20);
   /// Host i and server i share a site. Between sites this is added to each round trip.
   Duration site_round_trip;
+  /// Each link has a fixed random distance of up to this, which is added to each round trip too.
+  Duration max_distance;
+  /// With --wait-replicas, how long the healthy replicas take to acknowledge a write. If not zero,
+  /// it must be between the client's first WAIT of 50 ms and the node timeout.
+  Duration replica_delay;
 
   // Clock drift of hosts and servers, and wall clock skew between hosts.
   std::int64_t max_drift_ppm = 4'000;
@@ -123,6 +131,8 @@ struct Plan {
   /// The maximum time that a shell suspends a job; infinite means until a scenario resumes it.
   Duration max_suspension = Duration::seconds(3);
   int runs_each = 3;
+  /// Short jobs follow each other closely, with a short wait or none, and with --on-error run.
+  bool busy = false;
   FaultScope fault_scope = FaultScope::all;
   DataLoss data_loss = DataLoss::none;
   bool crashes = false;        ///< servers crash and restart
@@ -157,5 +167,7 @@ Plan outage_plan_from_seed(std::uint64_t seed);
 Plan long_lease_plan_from_seed(std::uint64_t seed);
 /// A plan with write faults that can outlast the retries of a run, and with slots or occurrences.
 Plan write_fault_plan_from_seed(std::uint64_t seed);
+/// A busy fleet with slots, cooldowns, replicas and uneven latency. No server or link has a fault.
+Plan healthy_plan_from_seed(std::uint64_t seed);
 
 }  // namespace redlock::sim

@@ -88,8 +88,10 @@ void check_random_plans(Plan (*plan_of)(std::uint64_t), std::uint64_t default_co
   MESSAGE("at most " << sum.peak_requests << " requests per server and TTL, "
                      << sum.peak_fault_free_requests << " without faults, and "
                      << sum.peak_idle_wakeups << " idle wakeups per second");
-  // Verify that faults were actually exercised.
-  if (count >= 300) {
+  // Verify that faults were actually exercised, or in a healthy fleet, that waits have expired.
+  if (count >= 300 && plan_of == healthy_plan_from_seed) {
+    CHECK(sum.gave_up > 0);
+  } else if (count >= 300) {
     CHECK(sum.losses > 0);
     // Only a key on one of several servers can be healed.
     CHECK((sum.heals > 0) == (plan_of != long_lease_plan_from_seed));
@@ -130,6 +132,10 @@ TEST_CASE("random simulation runs with a lease of many renewal intervals satisfy
 
 TEST_CASE("random simulation runs on servers that refuse writes satisfy all invariants") {
   check_random_plans(write_fault_plan_from_seed, test::full_or_quick(1500U, 100U));
+}
+
+TEST_CASE("random simulation runs of a busy fleet on healthy servers start no unlocked job") {
+  check_random_plans(healthy_plan_from_seed, test::full_or_quick(1500U, 100U));
 }
 
 TEST_CASE("a run whose replies became stale while it was paused continues to its outage limit") {

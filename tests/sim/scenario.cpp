@@ -59,6 +59,7 @@ Command command_of(const Captured& c) {
     if (match("without waiting", words, 0)) command.wait = Duration();
     if (match("too late", words, 0)) command.late_in = Duration();
     if (const auto m = match("too late after TIME", words, 0)) command.late_in = m->times[0];
+    if (match("on error run", words, 0)) command.runs_unlocked = true;
     if (match("failing", words, 0)) command.job.status = 1;
     if (match("not executable", words, 0)) command.job.executable = false;
     if (const auto m = match("ttl TIME", words, 0)) command.ttl = m->times[0];
@@ -296,6 +297,7 @@ const std::vector<SettingStatement> kSettings = {
     {"min-uptime TIME", [](Plan& plan, const Captured& c) { plan.min_uptime = c.times[0]; }},
     {"rolling faults", [](Plan& plan, const Captured&) { plan.fault_scope = FaultScope::rolling; }},
     {"network TIME", [](Plan& plan, const Captured& c) { plan.max_delay = c.times[0]; }},
+    {"replicas TIME away", [](Plan& plan, const Captured& c) { plan.replica_delay = c.times[0]; }},
     {"wall clocks TIME apart",
      [](Plan& plan, const Captured& c) { plan.max_wall_skew = c.times[0]; }},
     {"every host lists NODES",

@@ -36,9 +36,26 @@ void choose_occurrence(World& world, Command& command) {
   command.late_in = rng.up_to(span) - world.plan.max_connect_time;
 }
 
+/// A wait that ends during the first attempt looks like an outage, so it allows for one attempt:
+/// the connection, the acquire, and the renewal that raises the fencing counters.
+Command busy_command(World& world) {
+  Rng& rng = world.rng;
+  const Plan& plan = world.plan;
+  const Duration write = plan.max_distance + plan.max_delay * 2 + plan.replica_delay;
+  const Duration attempt = plan.max_distance + plan.max_connect_time + write * 2;
+
+  Command command;
+  command.runs_unlocked = true;
+  command.job.duration = rng.ms_between(0, 300);
+  command.wait = rng.one_in(5) ? Duration() : attempt + rng.ms_between(25, 1200);
+  return command;
+}
+
 Command random_command(World& world) {
   Rng& rng = world.rng;
   const Plan& plan = world.plan;
+  if (plan.busy) return busy_command(world);
+
   const Duration ttl = plan.timing.ttl;
   Command command;
   command.job = random_job(world);
@@ -83,7 +100,8 @@ Report run_simulation(const Plan& plan, bool readable) {
   std::vector<int> left(plan.hosts, plan.runs_each);
   world.on_run_over = [&](Host& host) {
     if (--left[host.index] <= 0) return;
-    world.schedule.in(world.rng.ms_between(0, 800), [&] { host.begin(random_command(world)); });
+    world.schedule.in(world.rng.ms_between(0, plan.busy ? 50 : 800),
+                      [&] { host.begin(random_command(world)); });
   };
   for (const auto& host : world.hosts) {
     world.schedule.in(world.rng.ms_between(0, 300),

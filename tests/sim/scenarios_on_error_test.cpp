@@ -1,0 +1,59 @@
+// --on-error run starts a job without the lock in an outage, but not on healthy servers.
+#include <fmt/format.h>
+
+#include "sim/check_scenario.h"
+
+namespace redlock::sim {
+
+TEST_CASE("no job starts without the lock if a wait ends before a distant replica acknowledges") {
+  for (const int expiry_ms : {1830, 1870}) {
+    CHECK_SCENARIO(fmt::format(R"(
+nodes 1   ttl 30s   hosts 2   replicas 200ms away
+0s     another client locks node 1 for {}ms
+0s     a runs a job of 1s, waiting 2s, on error run
+1s     b runs a job of 1s, waiting 10s
+expect a ends with no quorum
+expect a never runs a job
+expect b ends with 0
+)",
+                               expiry_ms));
+  }
+}
+
+TEST_CASE("no job starts without a slot if a wait ends together with the cooldowns") {
+  CHECK_SCENARIO(R"(
+nodes 1   ttl 30s   hosts 3   slots 2   min-hold 1.3s
+0s     node 1 replies 80ms late
+0s     a runs a job of 0.1s
+0.2s   b runs a job of 0.1s
+0.6s   c runs a job of 0.1s, waiting 0.9s, on error run
+expect c never runs a job
+)");
+}
+
+TEST_CASE("a job starts without the lock if the server fails before a cooldown ends") {
+  for (const std::string fault : {"goes down", "hangs", "rejects writes", "loses the replica"}) {
+    CAPTURE(fault);
+    CHECK_SCENARIO(fmt::format(R"(
+nodes 1   ttl 30s   hosts 2   min-hold 1.3s
+0s     a runs a job of 0.1s
+0.5s   b runs a job of 0.1s, waiting 2s, on error run
+1.2s   node 1 {}
+expect b ends with 0
+expect b's job begins after 2.4s
+)",
+                               fault));
+  }
+}
+
+TEST_CASE("a wait that ends before the first reply counts as an outage") {
+  CHECK_SCENARIO(R"(
+nodes 1   ttl 30s   hosts 1
+0s     node 1 replies 300ms late
+0s     a runs a job of 1s, waiting 100ms, on error run
+expect a ends with 0
+expect a's job begins by 0.2s
+)");
+}
+
+}  // namespace redlock::sim
