@@ -158,6 +158,13 @@ bool may_reach_quorum(const Vote::View& in) {
          is_within_reach(in.replies.max_holder_count(context)) || may_be_exhausted || may_be_denied;
 }
 
+/// Whether some slot has no confirmed holder, but the outstanding replies can still confirm all.
+bool may_confirm_all_slots(const Vote::View& in) {
+  const std::size_t count = in.replies.confirmation_count(in.context);
+  const std::size_t quorum = in.context.quorum();
+  return count < quorum && count + in.replies.outstanding_count(in.context) >= quorum;
+}
+
 /// Whether a holder may have a quorum that includes servers which this host cannot use. Its token
 /// stays the same between our attempts, whereas that of a contender changes.
 bool may_be_held_on_unreachable(const Vote::View& in) {
@@ -280,6 +287,7 @@ VoteResult Vote::evaluate(const Inputs& in) {
   const bool joins_queues = in.context.config.use_queue && in.retry.waits();
   if (joins_queues) {
     begin_wait_for_stragglers(in.context.now, elapsed);
+    if (may_confirm_all_slots(view)) extend_wait_for_stragglers(view);
     if (waits_for_stragglers(view)) return VoteUndecided{};
   }
 
@@ -350,6 +358,15 @@ bool Vote::waits_for_records(const View& in) const {
 void Vote::begin_wait_for_stragglers(TimePoint now, Duration time) {
   if (stragglers_until_.is_never())
     stragglers_until_ = now + std::clamp(time, kMinStragglerWait, kMaxStragglerWait);
+}
+
+/// Waits for a distant server that is needed to confirm the holder of another slot. Otherwise the
+/// result of --wait would depend on which slots its last attempts have tried. The wait ends before
+/// --wait does, because an aborted attempt can count as an outage.
+void Vote::extend_wait_for_stragglers(const View& in) {
+  const TimePoint limit = std::min(in.replies.began() + in.context.config.timing.max_linger(),
+                                   in.retry.give_up_at() - kMaxStragglerWait);
+  stragglers_until_ = std::max(stragglers_until_, limit);
 }
 
 /// Whether a decided vote still waits for slow servers, after begin_wait_for_stragglers().

@@ -64,6 +64,7 @@ class Vote {
   void limit_wait_for_records(const View& in);
   bool waits_for_records(const View& in) const;
   void begin_wait_for_stragglers(TimePoint now, Duration time);
+  void extend_wait_for_stragglers(const View& in);
   bool waits_for_stragglers(const View& in) const;
 
   std::vector<FencingToken> raise_targets_;  ///< by server: the last counter that was requested

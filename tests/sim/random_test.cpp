@@ -160,11 +160,10 @@ TEST_CASE("a run retries if some servers refuse its exhausted occurrence and the
 }
 
 TEST_CASE("a job stops if a server of its bare quorum loses the key before the first renewal") {
-  for (const std::uint64_t seed : {4036251962U, 1255727888U}) {
-    const Report report = run_simulation(plan_from_seed(seed));
-    CHECK(report.counts.losses > 0);
-    CHECK(passes(plan_from_seed(seed), report));
-  }
+  const Plan plan = plan_from_seed(4036251962);
+  const Report report = run_simulation(plan);
+  CHECK(report.counts.losses > 0);
+  CHECK(passes(plan, report));
 }
 
 TEST_CASE("a waiter's old key, restored from a snapshot, does not bypass the minimum uptime") {

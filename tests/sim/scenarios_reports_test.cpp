@@ -162,6 +162,27 @@ expect c never runs a job
   CHECK(run_scenario(scenario, {.slot_ttls_are_mixed = true}).starts_with("exclusion"));
 }
 
+TEST_CASE("slots that are retained on different majorities are held, even if a server is distant") {
+  for (const std::string distant : {"1", "2", "3"}) {
+    for (const std::string wait :
+         {"without waiting", "waiting 0.3s", "waiting 3s", "waiting 10s"}) {
+      CHECK_SCENARIO(R"(
+nodes 3   ttl 30s   hosts 3   slots 2   min-hold 600s
+0s     a is partitioned from node 3
+0s     b is partitioned from node 1
+0s     a runs a job of 0.1s
+2s     b runs a job of 0.1s
+9s     node )" + distant +
+                     R"( replies 80ms late
+10s    c runs a job of 1s, on error run, )" +
+                     wait + R"(
+expect 2 jobs
+expect c ends with held
+)");
+    }
+  }
+}
+
 TEST_CASE("one run reports a dead holder") {
   for (const std::string id : {"X", "Y"}) {
     CHECK_SCENARIO(R"(

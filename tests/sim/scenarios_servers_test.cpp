@@ -323,6 +323,17 @@ expect c prints an error
   }
 }
 
+TEST_CASE("a job stops if its bare quorum loses a key before another server has confirmed one") {
+  CHECK_SCENARIO(R"(
+nodes 3   ttl 3s   hosts 1   rolling faults   min-uptime 0s
+0s     node 3 replies 2s late
+0s     a runs a job of 5s
+0.3s   every node holds a's key
+0.3s   node 1 restarts empty
+expect a ends with lost
+)");
+}
+
 TEST_CASE("a run gives up after 1s if the server is out of memory") {
   const std::string scenario = R"(
 nodes 1   ttl 3s   hosts 1

@@ -1,5 +1,6 @@
 // A lock with several slots: slot selection, the held result, and cleanup when changing slots.
 #include <functional>
+#include <set>
 
 #include "support/lease_driver.h"
 
@@ -195,6 +196,105 @@ TEST_CASE("the lock is held only if a quorum agrees on the holder of every slot"
   taken_by(split, 1, {"a", "b", "d"});
   CHECK_FALSE(only<GaveUp>(taken_by(split, 2, {"a", "b", "e"})));
   CHECK(split.lease.state() == Lease::State::backing_off);
+}
+
+/// `server` grants the requested slot, and lists `holders` for the others.
+core::LeaseEffects grant_beside(LeaseDriver& d, std::size_t server,
+                                const std::vector<std::string>& holders) {
+  Outcome outcome;
+  outcome.reply_code = ReplyCode::granted;
+  outcome.fence = FencingToken(7);
+  outcome.holder.slots = holders;
+  outcome.holder.slots[requested_slot(d, server)] = "this run";
+  return d.reply(server, outcome);
+}
+
+TEST_CASE("a server that grants a slot confirms the holders of the others") {
+  LeaseDriver d(slots_config(3));
+  d.begin();
+  // Each slot is missing on one server.
+  const auto effects = answer_all(d, [&](std::size_t server) {
+    const auto missing = static_cast<std::uint32_t>(server);
+    return requested_slot(d, server) == missing ? grant_beside(d, server, all_but(missing))
+                                                : taken_by(d, server, all_but(missing));
+  });
+  CHECK(only<GaveUp>(effects).value().why == Refusal::held);
+  CHECK(d.now < kStart + ms(1000));
+}
+
+TEST_CASE("a waiter waits briefly for a slow server only if it may confirm the last slot") {
+  for (const bool is_free : {false, true}) {
+    CAPTURE(is_free);
+    core::LeaseConfig config = slots_config(3, Duration::seconds(60));
+    config.use_queue = true;
+    LeaseDriver d(config);
+    d.begin();
+
+    const std::vector<std::string> one_free = all_but((requested_slot(d) + 1) % kSlots);
+    taken_by(d, 0, one_free);
+    taken_by(d, 1, is_free ? one_free : std::vector<std::string>{"a", "b", "c"});
+    d.wake();
+    CHECK(d.pending_count(2) == 2);  // a release follows the acquire
+    CHECK(d.now - kStart == (is_free ? Duration::microseconds(500) : config.timing.max_linger()));
+  }
+}
+
+TEST_CASE("the wait for a server that may confirm the last slot ends before -w does") {
+  core::LeaseConfig config = slots_config(3, ms(100));
+  config.use_queue = true;
+  LeaseDriver d(config);
+  d.begin();
+
+  taken_by(d, 0, all_but((requested_slot(d) + 1) % kSlots));
+  taken_by(d, 1, {"a", "b", "c"});
+  d.wake();
+  CHECK(d.now < kStart + ms(100));
+  CHECK(d.lease.is_last_seen_held());
+}
+
+TEST_CASE("a waiter does not try each free slot of the granting servers without a backoff") {
+  LeaseDriver d(slots_config(3, Duration::seconds(10)));
+  d.begin();
+
+  // In each slot, the first server has a leftover key with a longer TTL, which blocks the run.
+  Outcome leftover;
+  leftover.reply_code = ReplyCode::held;
+  leftover.holder = {.token = "a.1",
+                     .id = "a",
+                     .remaining = Duration::seconds(3600),
+                     .slots = {"a", "a", "a"},
+                     .slot_remaining = Duration::seconds(3600),
+                     .is_running = true};
+  int attempts = 0;
+  const auto effects = answer_all(d, [&](std::size_t server) {
+    if (server > 0) return grant_beside(d, server, {"", "", ""});
+
+    ++attempts;
+    return d.reply(server, leftover);
+  });
+  CHECK(only<GaveUp>(effects).value().why == Refusal::unconfirmed);
+  CHECK(attempts < 60);
+}
+
+TEST_CASE("slots that are taken in different attempts do not add up to a held lock") {
+  for (const Duration wait : {ms(0), ms(1000), ms(5000)}) {
+    CAPTURE(wait.ms());
+    LeaseDriver d(slots_config(3, wait));
+    d.begin();
+
+    // Another waiter briefly has the requested slot on two servers, and the others are free.
+    std::set<std::uint32_t> tried;
+    const auto effects = answer_all(d, [&](std::size_t server) {
+      std::vector<std::string> holders(kSlots);
+      if (server == 0) return grant_beside(d, server, holders);
+
+      tried.insert(requested_slot(d, server));
+      holders[requested_slot(d, server)] = "a";
+      return taken_by(d, server, holders);
+    });
+    CHECK(tried.size() == kSlots);
+    CHECK(only<GaveUp>(effects).value().why == Refusal::unavailable);
+  }
 }
 
 TEST_CASE("a notification selects the slot of the next attempt") {
