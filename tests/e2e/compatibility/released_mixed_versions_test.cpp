@@ -155,6 +155,32 @@ TEST_CASE("waiters of different versions share one wait queue and run in arrival
   }
 }
 
+TEST_CASE("the last release and this version fill one pool of slots, and never exceed it") {
+  SKIP_UNLESS(has_released());
+  constexpr std::size_t kSlots = 3;
+  constexpr std::size_t kRuns = 16;
+  allow_concurrent_jobs(kSlots);
+  const Quorum quorum(3);
+  const TempDir dir;
+  const std::string log = dir.file("log");
+
+  std::vector<Run> runs;
+  for (std::size_t i = 0; i < kRuns; ++i) {
+    const Version version = i % 2 == 0 ? releases_since(Version::format1).back() : Version::current;
+    const std::string name = std::to_string(i);
+    runs.push_back(job(version, quorum, {"--slots", std::to_string(kSlots), "-w", "2m"},
+                       {"enter", log, name, "await", dir.file("go"), "beat", log, name, "20",
+                        "leave", log, name})
+                       .start());
+  }
+  CHECK(wait_until([&] { return count(read_log(log), "enter") == kSlots; }));
+
+  touch(dir.file("go"));
+  for (Run& run : runs) CHECK_EXIT(run.wait(milliseconds(120'000)), exit_with(0));
+  CHECK(count(read_log(log), "leave") == kRuns);
+  CHECK(max_concurrent_runs(read_log(log)) == kSlots);
+}
+
 TEST_CASE("mixed versions run a --once-per job once in each of 60 periods, as --history shows") {
   SKIP_UNLESS(has_released());
   Quorum quorum(1);
