@@ -77,6 +77,12 @@ std::size_t AttemptReplies::max_holder_count(const LeaseContext& context) const 
   return max_count;
 }
 
+bool AttemptReplies::has_quorum_with_refusal(const LeaseContext& context) const {
+  const std::size_t refusals =
+      reply_count(context, ReplyCode::held) + reply_count(context, ReplyCode::finished);
+  return refusals > 0 && refusals + reply_count(context, ReplyCode::granted) >= context.quorum();
+}
+
 bool AttemptReplies::is_held_by_other(const LeaseContext& context) const {
   return confirmation_count(context) >= context.quorum();
 }

@@ -46,6 +46,9 @@ class AttemptReplies {
   std::size_t holder_count(const LeaseContext& context, const std::string& id) const;
   /// The highest holder_count() of any other holder.
   std::size_t max_holder_count(const LeaseContext& context) const;
+  /// Whether a quorum has voted, and at least one of these servers against the attempt: it has
+  /// replied `held` or `finished`. An error is not a vote.
+  bool has_quorum_with_refusal(const LeaseContext& context) const;
   /// Whether a quorum reports the same holder; with several slots, for every slot.
   bool is_held_by_other(const LeaseContext& context) const;
   /// How many servers report the same holder; with several slots, the minimum over all slots.

@@ -40,6 +40,16 @@ void HolderEvidence::prefer_confirmed() {
   if (!latest_ || (latest_->holder.is_pause && !confirmed_->holder.is_pause)) latest_ = confirmed_;
 }
 
+bool HolderEvidence::forbids_unlocked_start(const LeaseContext& context,
+                                            const AttemptReplies& replies) const {
+  if (latest_ && latest_->may_be_held(context.now)) return true;
+
+  // An attempt can be aborted while it waits for a silent minority. That is no outage, because the
+  // servers that have voted can grant the lock to another run. The votes have no age limit,
+  // because that wait can last for the whole node timeout.
+  return replies.has_quorum_with_refusal(context);
+}
+
 bool HolderEvidence::has_recent_holder(const LeaseContext& context) const {
   return latest_ && latest_->received_at + max_evidence_age(context) >= context.now;
 }

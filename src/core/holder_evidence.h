@@ -27,8 +27,10 @@ class HolderEvidence {
 
   /// The latest report of another holder, if any.
   const std::optional<ServerReport>& latest() const { return latest_; }
-  /// Whether the lease of the latest() holder may still be valid.
-  bool may_be_held(TimePoint now) const { return latest_ && latest_->may_be_held(now); }
+  /// Whether COMMAND must not start without the lock (--on-error run), even if the last attempt,
+  /// which got `replies`, has ended as in an outage. Lease and RetryPolicy must agree on this, or a
+  /// run would give up early for a start that is then refused.
+  bool forbids_unlocked_start(const LeaseContext& context, const AttemptReplies& replies) const;
   /// Whether latest() is no older than max_evidence_age(), even if that holder's lease has ended.
   bool has_recent_holder(const LeaseContext& context) const;
   /// Whether any attempt has found the lock held (AttemptReplies::is_held_by_other).

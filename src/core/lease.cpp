@@ -184,16 +184,16 @@ void Lease::give_up(Refusal why) {
 
   const std::optional<ServerReport>& report = last_held();
   context_.effects.emplace_back(GaveUp{.why = why,
-                                       .may_be_held = may_be_held(why),
+                                       .requires_lock = requires_lock(why),
                                        .paused = report && report->holder.is_pause,
                                        .late = is_late()});
 }
 
-/// See GaveUp::may_be_held. While the servers answer, the end of a reservation, cooldown or lease
+/// See GaveUp::requires_lock. While the servers answer, the end of a reservation, cooldown or lease
 /// only means that the lock is changing hands. After a denial or in an outage, the other runs
 /// probably cannot acquire it either.
-bool Lease::may_be_held(Refusal why) const {
-  if (evidence_.may_be_held(now())) return true;
+bool Lease::requires_lock(Refusal why) const {
+  if (evidence_.forbids_unlocked_start(context_, current_.replies)) return true;
 
   const bool servers_answer = why != Refusal::denied && !retry_.has_lost_servers();
   return servers_answer && evidence_.has_recent_holder(context_);

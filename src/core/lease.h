@@ -153,7 +153,7 @@ class Lease {
   void begin_rollback(TimePoint deadline, bool hands_over);
   void finish_rollback();
   void give_up(Refusal why);
-  bool may_be_held(Refusal why) const;
+  bool requires_lock(Refusal why) const;
   void begin_backoff();
   void join_queue(std::size_t server);
   void check_validity(TimePoint before);

@@ -145,8 +145,9 @@ struct Retaken {
 };
 struct GaveUp {
   Refusal why;
-  /// A reported holder, or its successor, may have the lock, so COMMAND must not start without it.
-  bool may_be_held = false;
+  /// COMMAND must not start without the lock: a reported holder or its successor may have it, or
+  /// the occurrence may have no attempt left.
+  bool requires_lock = false;
   /// The last reported holder is a pause (--pause).
   bool paused = false;
   /// --max-delay has passed, so COMMAND must not start any more, even without the lock.

@@ -134,7 +134,7 @@ NextStep RetryPolicy::decide(const LeaseContext& context, const AttemptReplies& 
   if (counts_errors && replies.lacks_servers(context)) refusal_ = Refusal::unavailable;
 
   if (fallback_at_ <= context.now) {
-    if (takes_fallback(context, evidence)) return Refusal::unavailable;
+    if (takes_fallback(context, replies, evidence)) return Refusal::unavailable;
     fallback_at_ = TimePoint::never();
   }
 
@@ -173,10 +173,10 @@ void RetryPolicy::record_outage() {
 
 /// Whether giving up now lets COMMAND start without the lock; see Supervision::on(GaveUp).
 /// Otherwise the run waits as long as any other, because the servers may still give an answer.
-bool RetryPolicy::takes_fallback(const LeaseContext& context,
+bool RetryPolicy::takes_fallback(const LeaseContext& context, const AttemptReplies& replies,
                                  const HolderEvidence& evidence) const {
   return lacks_servers_ && refusal_ == Refusal::unavailable && !context.is_late() &&
-         !evidence.may_be_held(context.now);
+         !evidence.forbids_unlocked_start(context, replies);
 }
 
 bool RetryPolicy::waits_for_servers(TimePoint now) const {

@@ -79,7 +79,8 @@ class RetryPolicy {
  private:
   bool may_retry() const { return retry_by_.has_value(); }
   void record_outage();
-  bool takes_fallback(const LeaseContext& context, const HolderEvidence& evidence) const;
+  bool takes_fallback(const LeaseContext& context, const AttemptReplies& replies,
+                      const HolderEvidence& evidence) const;
   bool breaks_tie(const LeaseContext& context, const HolderEvidence& evidence) const;
   Duration outage_backoff(const LeaseContext& context) const;
 

@@ -118,7 +118,8 @@ void Supervision::on(const GaveUp& gave_up) {
   verdict_ = {.ending = ending_of(gave_up)};
 
   const bool unusable = gave_up.why == Refusal::unavailable || gave_up.why == Refusal::denied;
-  const bool may_start = config_.runs_unlocked && unusable && !gave_up.may_be_held && !gave_up.late;
+  const bool may_start =
+      config_.runs_unlocked && unusable && !gave_up.requires_lock && !gave_up.late;
   if (!may_start) return finish(verdict_);
 
   state_ = State::running;

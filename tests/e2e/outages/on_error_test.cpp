@@ -4,8 +4,10 @@
 #include <string>
 #include <vector>
 
+#include "e2e/once_job.h"
 #include "support/lock_run.h"
 #include "support/process.h"
+#include "support/quorum.h"
 
 namespace redlock::test {
 namespace {
@@ -61,6 +63,24 @@ TEST_CASE("run: COMMAND does not run if another client holds the lock") {
   const TempDir dir;
   CHECK_REFUSED(probe_job(server, {"--on-error", "run"}, {"touch", dir.file("ran")}).run());
   CHECK(!exists(dir.file("ran")));
+}
+
+TEST_CASE("run: one silent server of three does not repeat an occurrence without an attempt left") {
+  Quorum quorum(3);
+  quorum[2].stop();
+  const OnceJob job(quorum.arguments());
+  CHECK_EXIT(job.launch({"--once-for", "x", "--attempts", "1"}, "exit 3").run(), exit_with(3));
+  quorum[2].restart();
+  quorum[2].pause();
+
+  // The wait ends before the node timeout, but leaves a busy machine time for the other replies.
+  const ProcessResult result =
+      job.launch({"--once-for", "x", "--attempts", "1", "--on-error", "run", "-w", "2s",
+                  "--node-timeout", "5s", "--ttl", "1h"})
+          .run();
+  CHECK_EXIT(result, exit_with(69));
+  CHECK(contains(result.err, std::to_string(quorum[2].port())));
+  CHECK(job.starts() == "x;");
 }
 
 }  // namespace

@@ -1,5 +1,5 @@
 // --on-error run after a holder that has just gone: COMMAND starts without the lock in an outage,
-// but not while the lock is changing hands.
+// but not while the lock is changing hands, even if a minority of the servers is silent.
 #include "core/supervision.h"
 #include "support/lease_driver.h"
 
@@ -14,18 +14,18 @@ using core::Refusal;
 using core::ReplyCode;
 using core::RequestKind;
 
-/// One server, the default TTL with its node timeout of 1.5 s, and `-w wait`.
-core::LeaseConfig waiter(Duration wait) {
-  core::LeaseConfig config = lease_config(1, wait);
+/// The default TTL with its node timeout of 1.5 s, and `-w wait`.
+core::LeaseConfig waiter(Duration wait, std::size_t servers = 1) {
+  core::LeaseConfig config = lease_config(servers, wait);
   config.timing = core::Timing::for_ttl(core::kDefaultTtl);
   return config;
 }
 
-/// The lock is taken by a run with the ID "a".
-Outcome taken_for(Duration remaining) {
+/// The lock is taken by the run with this ID.
+Outcome taken_for(Duration remaining, const std::string& id = "a") {
   Outcome outcome;
   outcome.reply_code = ReplyCode::held;
-  outcome.holder.token = outcome.holder.id = "a";
+  outcome.holder.token = outcome.holder.id = id;
   outcome.holder.remaining = remaining;
   return outcome;
 }
@@ -106,6 +106,42 @@ TEST_CASE("COMMAND does not start without the lock if -w ends just after a coold
     CHECK(gave_up.why == Refusal::unavailable);
     CHECK_FALSE(starts_command(gave_up));
   }
+}
+
+TEST_CASE("COMMAND does not start without the lock during a handoff if one server is silent") {
+  for (const Duration wait : {ms(300), ms(1000), ms(1400)}) {
+    CAPTURE(wait.ms());
+    LeaseDriver d(waiter(wait, 3));
+    d.begin();
+    d.reply(0, taken_for(ms(29'000), "old holder"));
+    d.reply(1, taken_for(ms(200), "next holder"));
+
+    const GaveUp gave_up = stay_silent(d);
+    CHECK(gave_up.why == Refusal::unavailable);
+    CHECK_FALSE(starts_command(gave_up));
+  }
+}
+
+TEST_CASE("one vote against the attempt prevents a start without the lock if a quorum has voted") {
+  for (const std::size_t grants : {1U, 2U}) {
+    CAPTURE(grants);
+    LeaseDriver d(waiter(ms(1000), 5));
+    d.begin();
+    d.reply(0, taken_for(ms(200)));
+    for (std::size_t server = 1; server <= grants; ++server) d.grant(server);
+
+    CHECK(starts_command(stay_silent(d)) == (grants == 1));
+  }
+}
+
+TEST_CASE("COMMAND starts without the lock if the servers grant the key and then become silent") {
+  LeaseDriver d(waiter(ms(1000), 3));
+  d.begin();
+  // The fencing counters differ, so the vote needs a second request.
+  d.grant(0, 7);
+  d.grant(1, 8);
+
+  CHECK(starts_command(stay_silent(d)));
 }
 
 TEST_CASE("COMMAND starts without the lock if the server denies the write after a cooldown") {
