@@ -140,19 +140,18 @@ void Checks::on_job_start(const Host& host, std::uint64_t fence) {
   reports.on_job_start(host);
 }
 
-/// Such a job may overlap any other, so it must have a cause in the servers or the network.
+/// Such a job may overlap any other, so a fault of a minority of the servers does not justify it.
 void Checks::on_unlocked_start(const Host& host) {
   ++world_.counts.jobs;
   contest_.job_ran = true;
   world_.record(host.index, "job starts without the lock");
 
-  const bool had_fault = std::ranges::any_of(
-      host.links, [&host](const auto& link) { return link->last_fault() >= host.began(); });
-  const auto answers = static_cast<std::size_t>(
-      std::ranges::count(state_of(host).servers, true, &ServerState::has_answered));
-  if (had_fault || answers * 2 <= host.links.size()) return;
+  const auto is_healthy = [&](const auto& link) {
+    return link->last_fault() < host.began() && state_of(host).servers[link->server()].has_answered;
+  };
+  if (std::ranges::count_if(host.links, is_healthy) * 2 <= std::ssize(host.links)) return;
   violate(Check::false_outage,
-          host_name(host.index) + " starts without the lock although the servers are healthy");
+          host_name(host.index) + " starts without the lock although a majority is healthy");
 }
 
 bool Checks::fencing_applies(const Host& host) const {

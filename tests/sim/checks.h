@@ -42,7 +42,7 @@ enum class Check {
   missed_run,        ///< if the lock is free and a quorum replies in time, a contender runs
   silent_miss,       ///< if a slot is free and no contender runs, one of them reports an error
   false_held,        ///< "held" implies that a quorum has just named one holder, for every slot
-  false_outage,      ///< no job starts without the lock if healthy servers have answered its run
+  false_outage,      ///< no job starts without the lock if a healthy majority has answered its run
   repeated,          ///< no job starts for an occurrence after its success is recorded
   start_limit,       ///< at most --attempts jobs start for an occurrence
   false_start,       ///< neither a lost vote nor a COMMAND that was not executed counts as a start
@@ -103,7 +103,7 @@ class Checks {
     core::Attempt carried;                    ///< the last attempt whose key was set
     core::Attempt acknowledged;               ///< `carried` when the last grant reached the run
     core::Attempt unanswered;             ///< the last attempt that was released before its reply
-    bool has_answered = false;            ///< it has granted the key, or reported a holder
+    bool has_answered = false;            ///< it has replied `granted`, `held` or `finished`
     std::string holder;                   ///< the token in the last reply that named one
     std::vector<Message> pending;         ///< requests awaiting a reply
     std::deque<TimePoint> request_times;  ///< renewals and heals within the last TTL

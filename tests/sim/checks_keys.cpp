@@ -94,8 +94,10 @@ void Checks::on_reply(const Host& host, const core::ServerReply& reply) {
       state_of(host).blocked_at = world_.schedule.now();
       state_of(host).servers[server].has_answered = true;
       break;
-    case core::ReplyCode::below_min_uptime:
     case core::ReplyCode::finished:
+      state_of(host).servers[server].has_answered = true;
+      break;
+    case core::ReplyCode::below_min_uptime:
     case core::ReplyCode::invalid_record:
     case core::ReplyCode::failed:
     case core::ReplyCode::refused:

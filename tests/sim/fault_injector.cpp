@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <csignal>
+#include <span>
 
 #include "core/deadlines.h"
 
@@ -13,6 +14,26 @@ void FaultInjector::begin() {
   schedule_next();
   if (world_.plan.job_pauses) schedule_job_pause();
   if (world_.plan.write_faults) schedule_write_fault();
+  for (const auto& server : std::span(world_.servers).last(world_.plan.failed_servers))
+    schedule_lasting_fault(*server);
+}
+
+void FaultInjector::schedule_lasting_fault(Server& server) {
+  const Duration delay = world_.rng.one_in(2) ? Duration() : world_.rng.ms_between(0, 2000);
+  world_.schedule.in(delay, [this, &server] {
+    switch (world_.rng.between(0, 2)) {
+      case 0:
+        server.crash(Memory::kept);
+        break;
+      case 1:
+        server.hang(TimePoint::never());
+        break;
+      default:
+        world_.for_links_of(server.index,
+                            [](Link& link) { link.block(Direction::both, TimePoint::never()); });
+        break;
+    }
+  });
 }
 
 void FaultInjector::schedule_write_fault() {

@@ -31,8 +31,9 @@ struct Command {
   std::optional<Duration> ttl = {};
   /// The part of --max-delay that is left when the run begins; negative if it begins late.
   std::optional<Duration> late_in = {};
-  Duration outage_limit = {};  ///< see core::WaitLimits::outage
-  bool runs_unlocked = false;  ///< --on-error run
+  Duration outage_limit = {};                ///< see core::WaitLimits::outage
+  bool runs_unlocked = false;                ///< --on-error run
+  Duration fallback = Duration::infinite();  ///< see core::WaitLimits::fallback
 };
 
 class Host {

@@ -42,6 +42,12 @@ void choose_data_loss(Plan& plan, Rng& rng) {
   plan.max_wall_skew = plan.data_loss == DataLoss::none ? Duration::seconds(600) : Duration();
 }
 
+void choose_occurrences(Plan& plan, Rng& rng) {
+  plan.occurrences.resize(static_cast<std::size_t>(rng.between(2, 6)));
+  for (std::uint32_t& limit : plan.occurrences)
+    limit = static_cast<std::uint32_t>(rng.between(0, 3));
+}
+
 }  // namespace
 
 Plan plan_from_seed(std::uint64_t seed) {
@@ -80,9 +86,7 @@ Plan occurrence_plan_from_seed(std::uint64_t seed) {
   Rng rng(seed * 2);
   plan.slots = 1;
   plan.runs_each = 5;
-  plan.occurrences.resize(static_cast<std::size_t>(rng.between(2, 6)));
-  for (std::uint32_t& limit : plan.occurrences)
-    limit = static_cast<std::uint32_t>(rng.between(0, 3));
+  choose_occurrences(plan, rng);
   if (rng.one_in(4)) plan.fault_period = Duration();
   return plan;
 }
@@ -151,6 +155,21 @@ Plan healthy_plan_from_seed(std::uint64_t seed) {
   if (rng.one_in(2)) plan.min_hold = rng.ms_between(0, 1500);
   if (rng.one_in(3)) plan.replica_delay = rng.ms_between(50, 200);
   if (!rng.one_in(4)) plan.max_distance = rng.ms_between(0, 80);
+  return plan;
+}
+
+Plan failed_minority_plan_from_seed(std::uint64_t seed) {
+  Plan plan = healthy_plan_from_seed(seed);
+  Rng rng(seed * 2);
+  plan.servers = rng.one_in(3) ? 5 : 3;
+  plan.failed_servers = 1 + rng.draw() % (plan.servers / 2);
+  plan.fault_scope = FaultScope::minority;
+  plan.fault_period = Duration::seconds(60);
+  plan.replica_delay = Duration();  // see the assumptions in plan.h
+  if (rng.one_in(2)) return plan;
+
+  plan.slots = 1;
+  choose_occurrences(plan, rng);
   return plan;
 }
 

@@ -23,7 +23,9 @@
 // servers always retains its data and replies in time, and no process is paused or killed.
 //
 // With --on-error run, the check for a false outage assumes that the wait allows for one attempt,
-// and that the runner is not paused; see that option in redlock-run(1).
+// and that the runner is not paused; see that option in redlock-run(1). With --wait-replicas, it
+// also assumes that no server has failed. A rollback ends a pending WAIT with an error, which then
+// counts towards an outage together with the failed server.
 #pragma once
 
 #include <cstdint>
@@ -133,6 +135,8 @@ struct Plan {
   int runs_each = 3;
   /// Short jobs follow each other closely, with a short wait or none, and with --on-error run.
   bool busy = false;
+  /// This many servers, the last ones, become silent or go down for the rest of the fault period.
+  std::size_t failed_servers = 0;
   FaultScope fault_scope = FaultScope::all;
   DataLoss data_loss = DataLoss::none;
   bool crashes = false;        ///< servers crash and restart
@@ -169,5 +173,8 @@ Plan long_lease_plan_from_seed(std::uint64_t seed);
 Plan write_fault_plan_from_seed(std::uint64_t seed);
 /// A busy fleet with slots, cooldowns, replicas and uneven latency. No server or link has a fault.
 Plan healthy_plan_from_seed(std::uint64_t seed);
+/// The same without replicas, on three or five servers of which a minority fails. Half of these
+/// plans have occurrences.
+Plan failed_minority_plan_from_seed(std::uint64_t seed);
 
 }  // namespace redlock::sim

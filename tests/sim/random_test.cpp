@@ -88,8 +88,8 @@ void check_random_plans(Plan (*plan_of)(std::uint64_t), std::uint64_t default_co
   MESSAGE("at most " << sum.peak_requests << " requests per server and TTL, "
                      << sum.peak_fault_free_requests << " without faults, and "
                      << sum.peak_idle_wakeups << " idle wakeups per second");
-  // Verify that faults were actually exercised, or in a healthy fleet, that waits have expired.
-  if (count >= 300 && plan_of == healthy_plan_from_seed) {
+  // Verify that faults were actually exercised, or in a busy fleet, that waits have expired.
+  if (count >= 300 && plan_of(first).busy) {
     CHECK(sum.gave_up > 0);
   } else if (count >= 300) {
     CHECK(sum.losses > 0);
@@ -136,6 +136,10 @@ TEST_CASE("random simulation runs on servers that refuse writes satisfy all inva
 
 TEST_CASE("random simulation runs of a busy fleet on healthy servers start no unlocked job") {
   check_random_plans(healthy_plan_from_seed, test::full_or_quick(1500U, 100U));
+}
+
+TEST_CASE("random simulation runs of a busy fleet with a failed minority start no unlocked job") {
+  check_random_plans(failed_minority_plan_from_seed, test::full_or_quick(1500U, 100U));
 }
 
 TEST_CASE("a run whose replies became stale while it was paused continues to its outage limit") {

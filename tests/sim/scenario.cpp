@@ -60,6 +60,7 @@ Command command_of(const Captured& c) {
     if (match("too late", words, 0)) command.late_in = Duration();
     if (const auto m = match("too late after TIME", words, 0)) command.late_in = m->times[0];
     if (match("on error run", words, 0)) command.runs_unlocked = true;
+    if (const auto m = match("fallback after TIME", words, 0)) command.fallback = m->times[0];
     if (match("failing", words, 0)) command.job.status = 1;
     if (match("not executable", words, 0)) command.job.executable = false;
     if (const auto m = match("ttl TIME", words, 0)) command.ttl = m->times[0];

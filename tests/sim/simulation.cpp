@@ -48,6 +48,7 @@ Command busy_command(World& world) {
   command.runs_unlocked = true;
   command.job.duration = rng.ms_between(0, 300);
   command.wait = rng.one_in(5) ? Duration() : attempt + rng.ms_between(25, 1200);
+  if (!plan.occurrences.empty()) choose_occurrence(world, command);
   return command;
 }
 
