@@ -143,6 +143,19 @@ TEST_CASE("the leaked key check detects a SET that is executed but reported as f
                          [](Plan& p) { p.broken.rejects_but_sets = true; }) > 0);
 }
 
+TEST_CASE("the leaked key check allows an acquire that its release has overtaken after a reset") {
+  CHECK_SCENARIO(R"(
+nodes 1   ttl 3s   hosts 1
+0s     a's requests reach node 1 2s late
+0s     a runs a job of 1.2s
+0.1s   a's requests reach node 1 0s late
+0.1s   a's connection to node 1 breaks
+5.1s   node 1 holds no key
+expect a ends with 0
+expect a ends by 2s
+)");
+}
+
 TEST_CASE("the liveness check detects keys that never expire") {
   Plan plan = fault_free_plan(3);
   plan.fault_period = Duration::seconds(5);

@@ -193,6 +193,8 @@ void Checks::check_leaked_keys(const Host& host) {
         const Key* const key = world_.servers[link->server()]->key(slot);
         if (key == nullptr || key->run != run || key->finished || key->revived) continue;
         if (link->last_fault() >= since) continue;
+        // The server has confirmed such a release, so the run cannot know of the key.
+        if (link->was_released_before_set(*key)) continue;
         // A release that ends the wait for a distant replica needs a new connection, and the run
         // may exit before it has one.
         if (world_.plan.replica_delay > Duration() && link->last_abandoned_wait() >= since)

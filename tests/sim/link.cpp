@@ -115,7 +115,7 @@ void Link::transmit(const Message& message) {
   pending_.push_back({message.request.id, world_.schedule.now()});
   Connection& connection = connections_.at(number_);
   connection.last_request_at =
-      std::max(connection.last_request_at, world_.schedule.now() + delay());
+      std::max(connection.last_request_at, world_.schedule.now() + request_delay + delay());
   connection.requests.push_back({connection.last_request_at, message});
   world_.schedule.at(connection.last_request_at,
                      [this, number = number_] { pump_requests(number); });
@@ -199,6 +199,8 @@ void Link::pump_requests(std::uint64_t number) {
     // A subscribed connection unsubscribes before any other request.
     server_.unsubscribe(message.run);
     const core::Outcome outcome = server_.execute(message);
+    if (message.request.kind == core::RequestKind::release)
+      record_overtaken_acquire(message, number);
     if (!connection.open) continue;
     if (message.request.kind == core::RequestKind::queue) {
       const Server::Subscriber subscriber = std::bind_front(&Link::notify, this, number);
@@ -214,6 +216,19 @@ void Link::pump_requests(std::uint64_t number) {
                        .is_unreplicated = server_.has(WriteFault::missing_replica)});
   }
   if (!connection.open && connection.requests.empty()) connections_.erase(it);
+}
+
+/// `release` has just been executed on the connection `number`.
+void Link::record_overtaken_acquire(const Message& release, std::uint64_t number) {
+  const auto is_its_acquire = [&release](const InFlight& other) {
+    return other.message.request.kind == core::RequestKind::acquire &&
+           other.message.run == release.run &&
+           other.message.request.attempt == release.request.attempt;
+  };
+  for (const auto& [other_number, connection] : connections_) {
+    if (other_number < number && std::ranges::any_of(connection.requests, is_its_acquire))
+      overtaken_acquires_.emplace(release.run, release.request.attempt);
+  }
 }
 
 void Link::send_back(std::uint64_t number, Reply what) {

@@ -7,6 +7,8 @@
 #include <deque>
 #include <map>
 #include <optional>
+#include <set>
+#include <utility>
 #include <vector>
 
 #include "core/lease.h"
@@ -49,6 +51,14 @@ class Link {
   TimePoint last_outage() const;
   /// When the client last closed the connection to end a WAIT; past() if it never has.
   TimePoint last_abandoned_wait() const { return last_abandoned_wait_; }
+  /// Whether the release of `key` was executed while its acquire was still in flight on an earlier
+  /// connection.
+  bool was_released_before_set(const Key& key) const {
+    return overtaken_acquires_.contains({key.run, key.attempt});
+  }
+
+  /// Added to the latency of each request that is sent from now on.
+  Duration request_delay;
 
  private:
   struct Reply {
@@ -83,6 +93,7 @@ class Link {
   void abandon_connection(bool delivers);
   void transmit(const Message& message);
   void pump_requests(std::uint64_t number);
+  void record_overtaken_acquire(const Message& release, std::uint64_t number);
   void pump_replies(std::uint64_t number);
   void deliver_reply(const Reply& reply);
   void complete(core::RequestId request, const core::Outcome& outcome);
@@ -112,6 +123,7 @@ class Link {
   TimePoint replies_blocked_until_ = TimePoint::past();
   TimePoint last_outage_ = TimePoint::past();
   TimePoint last_abandoned_wait_ = TimePoint::past();
+  std::set<std::pair<std::uint64_t, core::Attempt>> overtaken_acquires_;  ///< by run and attempt
 };
 
 }  // namespace redlock::sim

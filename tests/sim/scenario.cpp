@@ -158,6 +158,10 @@ const std::vector<Statement<void>> kActions = {
      [](World& w, const Captured& c) {
        for_links(w, c, [](Link& link) { link.block(Direction::outbound, TimePoint::never()); });
      }},
+    {"HOST's requests reach NODES TIME late",
+     [](World& w, const Captured& c) {
+       for_links(w, c, [&c](Link& link) { link.request_delay = c.times[0]; });
+     }},
     {"HOST reaches NODES again",
      [](World& w, const Captured& c) { for_links(w, c, [](Link& link) { link.heal(); }); }},
     {"HOST's connection to NODES breaks",
