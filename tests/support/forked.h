@@ -86,6 +86,24 @@ pid_t fork_and_run(const Body& body) {
   ::_exit(0);
 }
 
+/// For a slow preparation inside in_child(): forks a process that runs `body`, and returns once it
+/// has exited, without reaping it. It gets kComputeTimeout, and the caller's alarm is suspended.
+template <class Body>
+pid_t fork_and_await_exit(const Body& body) {
+  const unsigned seconds_left = ::alarm(0);
+  const pid_t pid = fork_and_run([&body] {
+    ::alarm(kComputeTimeout / std::chrono::seconds(1));
+    body();
+  });
+
+  siginfo_t info{};
+  EXPECT_IN_CHILD(::waitid(P_PID, static_cast<id_t>(pid), &info, WEXITED | WNOWAIT) == 0);
+  EXPECT_IN_CHILD(info.si_code == CLD_EXITED && info.si_status == 0);
+
+  ::alarm(seconds_left);
+  return pid;
+}
+
 /// For forked processes: waits until `condition` is true, and exits with 99 on timeout.
 template <class Fact>
 void wait_or_exit(const Fact& condition) {
@@ -106,7 +124,8 @@ std::string child_failures_of(const Body& body, const std::string& expected_stat
   int status = 0;
   std::string end = "did not end";
   // Must exceed any timeout in the child, or its failures would be lost.
-  if (wait_until([&] { return ::waitpid(pid, &status, WNOHANG) == pid; }, 4 * kWaitTimeout)) {
+  const milliseconds timeout = kComputeTimeout + 4 * kWaitTimeout;
+  if (wait_until([&] { return ::waitpid(pid, &status, WNOHANG) == pid; }, timeout)) {
     end = WIFEXITED(status) ? "exit " + std::to_string(WEXITSTATUS(status))
                             : "signal " + std::to_string(WTERMSIG(status)) +
                                   (WCOREDUMP(status) ? " with core" : "");

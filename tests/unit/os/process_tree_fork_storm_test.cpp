@@ -10,6 +10,7 @@
 namespace redlock::os {
 namespace {
 
+using test::fork_and_await_exit;
 using test::fork_and_run;
 using test::in_child;
 using test::wait_or_exit;
@@ -55,8 +56,8 @@ TEST_CASE("fork-and-exit loops that change sessions are killed") {
 /// Forks a main process that exits, leaving more zombies than fit in one listing, followed by one
 /// live child.
 pid_t fork_zombies_and_orphan(TreeState& state) {
-  return fork_and_run([&state] {
-    // vfork keeps this fast.
+  return fork_and_await_exit([&state] {
+    // vfork keeps this fast, except on a busy machine, where each child has to wait for a CPU.
     for (int i = 0; i < 10'000; ++i) {
       if (::vfork() == 0) ::_exit(0);
     }
@@ -74,7 +75,7 @@ TEST_CASE("a live process listed after thousands of zombies is counted") {
   in_child([] {
     const test::Shared<TreeState> state;
     ProcessTree tree({.main = fork_zombies_and_orphan(*state)});
-    EXPECT_IN_CHILD(wait_until([&] { return is_adopted(state->pids[0]); }));
+    EXPECT_IN_CHILD(is_adopted(state->pids[0]));
     for (int i = 0; i < 20; ++i) {
       const TreeStatus status = tree.tree_status();
       EXPECT_IN_CHILD(status.main_ended && !status.session_empty && !status.tree_empty);
@@ -86,7 +87,7 @@ TEST_CASE("a live process listed after thousands of zombies is counted") {
 TEST_CASE("1500 daemons do not count as part of the job") {
   in_child([] {
     const test::Shared<TreeState> state;
-    const pid_t main = fork_and_run([&state] {
+    const pid_t main = fork_and_await_exit([&state] {
       for (int i = 0; i < 1'500; ++i) {
         fork_and_run([&state] {
           ::setsid();
@@ -108,7 +109,7 @@ TEST_CASE("a live process listed after thousands of zombies is killed in the fir
   in_child([] {
     const test::Shared<TreeState> state;
     ProcessTree tree({.main = fork_zombies_and_orphan(*state)});
-    EXPECT_IN_CHILD(wait_until([&] { return is_adopted(state->pids[0]); }));
+    EXPECT_IN_CHILD(is_adopted(state->pids[0]));
     TreeSignaler(tree).kill_all();
     EXPECT_IN_CHILD(wait_until([&] { return !test::is_running(state->pids[0]); }));
     EXPECT_IN_CHILD(kill_until_empty(tree));
