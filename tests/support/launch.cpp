@@ -240,8 +240,8 @@ Launch& Launch::umask(mode_t mask) {
   umask_ = mask;
   return *this;
 }
-Launch& Launch::nice(int increment) {
-  nice_ = increment;
+Launch& Launch::nice(int value) {
+  nice_ = value;
   return *this;
 }
 Launch& Launch::core_files_allowed() {
@@ -320,7 +320,7 @@ void Launch::exec_child(int out, int err, pid_t parent) const {
   set_up_descriptors(out, err);
   ::umask(umask_);
   if (!cwd_.empty() && ::chdir(cwd_.c_str()) != 0) ::_exit(kSetUpFailed);
-  if (nice_ != 0) (void)::setpriority(PRIO_PROCESS, 0, nice_);
+  if (nice_ && ::setpriority(PRIO_PROCESS, 0, *nice_) != 0) ::_exit(kSetUpFailed);
   const rlimit core{core_files_ ? RLIM_INFINITY : 0, RLIM_INFINITY};
   ::setrlimit(RLIMIT_CORE, &core);
 

@@ -84,7 +84,8 @@ class Launch {
   Launch& closed(int number);
   Launch& cwd(const std::string& path);
   Launch& umask(mode_t mask);
-  Launch& nice(int increment);
+  /// Sets the nice value. One below that of the test requires privileges.
+  Launch& nice(int value);
   Launch& core_files_allowed();
   Launch& ignoring(int signal);
   Launch& blocking(int signal);
@@ -113,7 +114,7 @@ class Launch {
   std::string cwd_;
   std::string terminal_;
   mode_t umask_ = 022;
-  int nice_ = 0;
+  std::optional<int> nice_;
   bool core_files_ = false;
   std::vector<int> ignored_;
   std::vector<int> blocked_;

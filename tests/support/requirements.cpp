@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <netinet/in.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -41,6 +42,10 @@ Requirement can_inspect_runner() {
 Requirement can_unshare() {
   static const bool met = command_succeeds(unshare_command({"--net", "true"}));
   return {met, "root or user namespaces"};
+}
+
+Requirement can_increase_nice_value() {
+  return {::getpriority(PRIO_PROCESS, 0) < 19, "a nice value below 19"};
 }
 
 Requirement has_ipv6() {

@@ -19,6 +19,8 @@ Requirement is_privileged();
 Requirement can_inspect_runner();
 /// unshare_command() works.
 Requirement can_unshare();
+/// The nice value of the test is below the maximum, so any user can give a process a higher one.
+Requirement can_increase_nice_value();
 /// A socket can be bound to ::1.
 Requirement has_ipv6();
 /// HungMount works.

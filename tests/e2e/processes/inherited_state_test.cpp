@@ -2,6 +2,7 @@
 #include <doctest/doctest.h>
 #include <fcntl.h>
 #include <signal.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include <functional>
@@ -119,12 +120,21 @@ TEST_CASE("COMMAND inherits an ignored SIGCHLD, and its exit status is still pro
              exit_with(11));
 }
 
-TEST_CASE("COMMAND inherits the working directory, umask and nice value") {
+TEST_CASE("COMMAND inherits the working directory and umask") {
   RedisServer server;
-  const Reports reports =
-      compare(server, [](Launch& launch) { launch.cwd("/usr").umask(0137).nice(7); });
+  const Reports reports = compare(server, [](Launch& launch) { launch.cwd("/usr").umask(0137); });
   CHECK(reports.locked == reports.direct);
-  CHECK(contains(reports.locked, "cwd /usr\numask 137\nnice 7\n"));
+  CHECK(contains(reports.locked, "cwd /usr\numask 137\n"));
+}
+
+TEST_CASE("COMMAND inherits the nice value") {
+  SKIP_UNLESS(can_increase_nice_value());
+  RedisServer server;
+  const int value = ::getpriority(PRIO_PROCESS, 0) + 1;
+
+  const Reports reports = compare(server, [value](Launch& launch) { launch.nice(value); });
+  CHECK(reports.locked == reports.direct);
+  CHECK(contains(reports.locked, "nice " + std::to_string(value) + "\n"));
 }
 
 TEST_CASE("COMMAND inherits scheduling policy, CPU affinity, limits, timer slack and OOM score") {

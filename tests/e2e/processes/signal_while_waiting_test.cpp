@@ -7,6 +7,7 @@
 
 #include "support/lock_run.h"
 #include "support/process.h"
+#include "support/requirements.h"
 
 namespace redlock::test {
 namespace {
@@ -59,14 +60,22 @@ TEST_CASE("a waiter that is terminated or killed never starts COMMAND") {
   }
 }
 
-TEST_CASE("COMMAND inherits limits and priority that were changed during the wait") {
+TEST_CASE("COMMAND inherits limits that were changed during the wait") {
   HolderAndWaiter jobs;
   const rlimit files{77, 99};
   REQUIRE(::prlimit(jobs.waiter.pid(), RLIMIT_NOFILE, &files, nullptr) == 0);
-  REQUIRE(::setpriority(PRIO_PROCESS, static_cast<id_t>(jobs.waiter.pid()), 7) == 0);
   jobs.check_handoff();
-  CHECK(contains(read_file(jobs.ran), "nice 7\n"));
   CHECK(contains(read_file(jobs.ran), "limit 7 77 99\n"));
+}
+
+TEST_CASE("COMMAND inherits a nice value that was changed during the wait") {
+  SKIP_UNLESS(can_increase_nice_value());
+  HolderAndWaiter jobs;
+  const int value = ::getpriority(PRIO_PROCESS, 0) + 1;
+
+  REQUIRE(::setpriority(PRIO_PROCESS, static_cast<id_t>(jobs.waiter.pid()), value) == 0);
+  jobs.check_handoff();
+  CHECK(contains(read_file(jobs.ran), "nice " + std::to_string(value) + "\n"));
 }
 
 TEST_CASE("SIGWINCH during the wait does not affect the run") {
