@@ -340,13 +340,15 @@ TEST_CASE("CI: a canceled step that has started a server cleans up before the ne
   }
 }
 
+/// Logs its argument, and runs until the file go-ARGUMENT exists.
+const std::string kPoolScript =
+    "#!/bin/sh\necho $1 >> /srv/ran\nuntil [ -e go-$1 ]; do sleep 0.02; done\nrm go-$1\n";
+
 TEST_CASE("pool: no two runs get the same machine, and a slot can be locked for maintenance") {
   SKIP_UNLESS(is_privileged());
   Sandbox sandbox(kGroupMember);
-  const std::string script =
-      "#!/bin/sh\necho $1 >> /srv/ran\nuntil [ -e go-$1 ]; do sleep 0.02; done\nrm go-$1\n";
-  sandbox.write("/srv/run-tests.sh", replace_all(script, "$1", "test-$REDLOCK_SLOT"), 0755);
-  sandbox.write("/srv/reinstall.sh", script, 0755);
+  sandbox.write("/srv/run-tests.sh", replace_all(kPoolScript, "$1", "test-$REDLOCK_SLOT"), 0755);
+  sandbox.write("/srv/reinstall.sh", kPoolScript, 0755);
   const auto machines = [&sandbox] {
     const std::vector<std::string> lines = lines_of(sandbox.read("/srv/ran"));
     return std::multiset(lines.begin(), lines.end());
@@ -365,6 +367,40 @@ TEST_CASE("pool: no two runs get the same machine, and a slot can be locked for 
   sandbox.write("/srv/go-test-2", "");
   CHECK_EXIT(maintenance.wait(), exit_with(0));
   waiter.run_until([&] { return machines().count("test-2") == 2; });
+}
+
+TEST_CASE(
+    "pool: a pause lets the maintenance go before a backlog, which continues after --resume") {
+  SKIP_UNLESS(is_privileged());
+  // The pool does not notify a run that waits for one slot, so that run polls every 5 to 10 s.
+  SKIP_UNLESS(full_size());
+  Sandbox sandbox(kGroupMember);
+  sandbox.write("/srv/run-tests.sh", replace_all(kPoolScript, "$1", "test-$REDLOCK_SLOT"), 0755);
+  sandbox.write("/srv/reinstall.sh", replace_all(kPoolScript, "$1", "reinstall-$1"), 0755);
+  const std::string heading = "A pool of machines";
+  const auto starts = [&sandbox] { return lines_of(sandbox.read("/srv/ran")); };
+
+  const Launch tests = sandbox.shell(recipe(heading, "run-tests"));
+  const std::array holders{tests.start(), tests.start(), tests.start()};
+  REQUIRE(wait_until([&] { return starts().size() == 3; }));
+  Run maintenance = sandbox.shell(recipe(heading, "reinstall")).start();
+  maintenance.run_until([&] { return sandbox.server().exists("{lock:test-pool#2}:waiters"); });
+  Run backlog = tests.start();
+  backlog.run_until([&] { return sandbox.server().exists("{lock:test-pool}:waiters"); });
+
+  CHECK_EXIT(sandbox.shell(code_span(kRecipesPage, heading, "--pause")).run(), exit_with(0));
+  sandbox.write("/srv/go-test-2", "");
+  maintenance.run_until([&] { return starts().size() == 4; });
+  CHECK(starts().back() == "reinstall-test-2");
+
+  allow_repeats(1);
+  CHECK_EXIT(sandbox.shell(code_span(kRecipesPage, heading, "--resume")).run(), exit_with(0));
+  sandbox.write("/srv/go-test-3", "");
+  backlog.run_until([&] { return starts().size() == 5; });
+  CHECK_SAFETY(starts().back() == "test-3");
+
+  sandbox.write("/srv/go-reinstall-test-2", "");
+  CHECK_EXIT(maintenance.wait(), exit_with(0));
 }
 
 TEST_CASE("GitLab: a retry repeats the step only after a failure; a new pipeline runs it again") {
