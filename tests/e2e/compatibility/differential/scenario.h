@@ -31,6 +31,7 @@ constexpr Version k146{static_cast<int>(k145) + 1};
 constexpr Version k147{static_cast<int>(k146) + 1};
 constexpr Version k148{static_cast<int>(k147) + 1};
 constexpr Version k149{static_cast<int>(k148) + 1};
+constexpr Version k1410{static_cast<int>(k149) + 1};
 
 /// How a setting is given: `--ttl 1m`, `--ttl=1m`, with a short name, as a variable or in a file.
 enum class Form { argument, joined, alias, variable, file };
