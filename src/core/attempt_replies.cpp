@@ -17,6 +17,7 @@ void AttemptReplies::mark_replied(const CompletedRequest& reply) {
   answer.has_replied = true;
   answer.is_unavailable = reply.code() == ReplyCode::failed || reply.code() == ReplyCode::unknown ||
                           reply.code() == ReplyCode::below_min_uptime;
+  answer.has_refused = reply.code() == ReplyCode::held || reply.code() == ReplyCode::finished;
 }
 
 bool AttemptReplies::has_replied(const LeaseContext& context, std::size_t server,
@@ -79,7 +80,7 @@ std::size_t AttemptReplies::max_holder_count(const LeaseContext& context) const 
 
 bool AttemptReplies::has_quorum_with_refusal(const LeaseContext& context) const {
   const std::size_t refusals =
-      reply_count(context, ReplyCode::held) + reply_count(context, ReplyCode::finished);
+      context.count([this](std::size_t i) { return answers_[i].has_refused; });
   return refusals > 0 && refusals + reply_count(context, ReplyCode::granted) >= context.quorum();
 }
 

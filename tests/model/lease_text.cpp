@@ -177,7 +177,7 @@ std::string LeaseText::server(const core::Lease& lease, std::size_t node) {
   const core::Lease::CurrentAttempt& current = lease.current_;
   const auto& [report, id, up, suspect, pending, pending_release, retry_at, may_have_key,
                key_attempt, may_have_start, in_history, in_queue] = lease.context_.servers[node];
-  const auto& [replied, unavailable, was_free, previous_run, starts] =
+  const auto& [replied, unavailable, has_refused, was_free, previous_run, starts] =
       current.replies.answers_[node];
   const auto& [holds, lost_key, foreign, has_start, counter, end, confirmed, missing] =
       current.keys[node];
@@ -188,6 +188,7 @@ std::string LeaseText::server(const core::Lease& lease, std::size_t node) {
   const TimePoint round_began = current.renewal.round_began_;
   RR_ASSERT(!previous_run);  // the history is not modelled
   (void)was_free;            // matters only together with it
+  (void)has_refused;         // matters only for --on-error run, which is not modelled
   RR_ASSERT(!in_queue);
   write_flags(text, {up, suspect, holds, may_have_key, lost_key, foreign, renewed_in < round(lease),
                      healed_in < round(lease)});

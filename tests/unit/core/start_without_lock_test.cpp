@@ -134,6 +134,29 @@ TEST_CASE("one vote against the attempt prevents a start without the lock if a q
   }
 }
 
+TEST_CASE("a vote against the attempt still counts after the wait queue has found the key gone") {
+  core::LeaseConfig config = waiter(ms(100), 5);
+  config.use_queue = true;
+  LeaseDriver d(config);
+  d.begin();
+
+  // With two servers down, the vote is lost before the last one has replied.
+  d.reply(3, ReplyCode::unknown);
+  d.reply(4, ReplyCode::unknown);
+  d.reply(0, taken_for(ms(10)));
+  d.grant(1);
+  d.after(ms(90));
+  for (std::size_t server = 1; server < 5; ++server) {
+    while (d.pending(server)) d.grant(server);
+  }
+  REQUIRE(d.pending(0).value().kind == RequestKind::queue);
+  d.queue(0, Duration());
+
+  const GaveUp gave_up = stay_silent(d);
+  CHECK(gave_up.why == Refusal::unavailable);
+  CHECK_FALSE(starts_command(gave_up));
+}
+
 TEST_CASE("COMMAND starts without the lock if the servers grant the key and then become silent") {
   LeaseDriver d(waiter(ms(1000), 3));
   d.begin();
