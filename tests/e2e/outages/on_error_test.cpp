@@ -5,9 +5,11 @@
 #include <vector>
 
 #include "e2e/once_job.h"
+#include "e2e/recipes_zone.h"
 #include "support/lock_run.h"
 #include "support/process.h"
 #include "support/quorum.h"
+#include "support/test_size.h"
 
 namespace redlock::test {
 namespace {
@@ -81,6 +83,29 @@ TEST_CASE("run: one silent server of three does not repeat an occurrence without
   CHECK_EXIT(result, exit_with(69));
   CHECK(contains(result.err, std::to_string(quorum[2].port())));
   CHECK(job.starts() == "x;");
+}
+
+TEST_CASE("run: if two of three servers are silent, at least one of three hosts starts the job") {
+  Quorum quorum(3);
+  quorum[1].pause();
+  quorum[2].pause();
+  const OnceJob job(quorum.arguments());
+  allow_repeats(2);
+  allow_concurrent_jobs(3);
+
+  // With the default timeouts, the runs retry for 15 s.
+  OnceJob::Args options =
+      full_or_quick<OnceJob::Args>({}, {"--connect-timeout", "2s", "--node-timeout", "200ms"});
+  options.insert(options.end(), {"-q", "--schedule", "30 2 * * *", "--on-error", "run"});
+  const Launch line = job.launch(options).env("TZ", NightlyZones().first_night());
+  Run runs[] = {line.start(), line.start(), line.start()};
+
+  for (Run& run : runs) {
+    const ProcessResult result = run.wait(kWaitTimeout * 2);
+    const bool has_started = contains(result.err, "other hosts may run it at the same time");
+    CHECK_EXIT(result, exit_with(has_started ? 0 : 69));
+  }
+  CHECK(job.starts() != "");
 }
 
 }  // namespace

@@ -157,6 +157,86 @@ TEST_CASE("a vote against the attempt still counts after the wait queue has foun
   CHECK_FALSE(starts_command(gave_up));
 }
 
+/// Confirms all pending requests, and returns when the next attempt has begun.
+void finish_attempt(LeaseDriver& d) {
+  REQUIRE(d.lease.state() != Lease::State::acquiring);
+  for (std::size_t server = 0; server < d.lease.config().servers; ++server) {
+    while (d.pending(server)) d.grant(server);
+  }
+  while (d.lease.state() != Lease::State::acquiring) d.wake();
+}
+
+TEST_CASE("in an outage, another run's key counts only until its server grants the lock") {
+  for (const ReplyCode next_reply : {ReplyCode::granted, ReplyCode::failed}) {
+    LeaseDriver d(waiter(ms(1000), 3));
+    d.begin();
+    d.reply(0, taken_for(ms(30'000)));
+    d.reply(1, ReplyCode::failed);
+    d.reply(2, ReplyCode::failed);
+    finish_attempt(d);
+    d.reply(0, next_reply);
+
+    CHECK(starts_command(stay_silent(d)) == (next_reply == ReplyCode::granted));
+  }
+}
+
+TEST_CASE("a released key still counts if distant servers could have completed a quorum of votes") {
+  for (const bool had_outage : {false, true}) {
+    CAPTURE(had_outage);
+    LeaseDriver d(waiter(ms(1000), 5));
+    d.begin();
+
+    // Two servers are down, so a near one loses the vote before the distant one, 2, has replied.
+    const auto lose_vote = [&d](const Outcome& near_reply) {
+      d.reply(3, ReplyCode::unknown);
+      d.reply(4, ReplyCode::unknown);
+      d.grant(1);
+      d.reply(0, near_reply);
+      for (const std::size_t server : {0U, 1U, 3U, 4U}) {
+        while (d.pending(server)) d.grant(server);
+      }
+      REQUIRE(d.lease.state() == Lease::State::backing_off);
+      finish_attempt(d);
+    };
+    Outcome full;
+    full.reply_code = ReplyCode::failed;
+    if (had_outage) lose_vote(full);
+    lose_vote(taken_for(ms(30'000)));
+    d.grant(0);
+
+    CHECK_FALSE(starts_command(stay_silent(d)));
+  }
+}
+
+TEST_CASE("a released key counts again after an aborted attempt has got a quorum of votes") {
+  LeaseDriver d(waiter(ms(1000), 3));
+  d.begin();
+  d.reply(0, taken_for(ms(30'000)));
+  d.reply(1, ReplyCode::failed);
+  d.reply(2, ReplyCode::failed);
+  finish_attempt(d);
+
+  // The fencing counters differ, so the vote needs a second request.
+  d.grant(0, 7);
+  d.grant(1, 8);
+  CHECK_FALSE(starts_command(stay_silent(d)));
+}
+
+TEST_CASE("COMMAND starts without the lock after a cooldown if each grant exceeds --node-timeout") {
+  core::LeaseConfig config = waiter(ms(2000));
+  config.timing.node_timeout = ms(200);
+  config.timing.strict_node_timeout = true;
+  LeaseDriver d(config);
+  wait_for_cooldown(d, ms(1500));
+
+  LeaseEffects effects;
+  while (!only<GaveUp>(effects)) {
+    const bool is_overdue = d.pending(0) && d.lease.state() != Lease::State::acquiring;
+    effects = is_overdue ? d.grant(0) : d.wake();
+  }
+  CHECK(starts_command(only<GaveUp>(effects).value()));
+}
+
 TEST_CASE("COMMAND starts without the lock if the servers grant the key and then become silent") {
   LeaseDriver d(waiter(ms(1000), 3));
   d.begin();
