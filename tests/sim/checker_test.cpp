@@ -258,6 +258,72 @@ TEST_CASE("the false outage check detects a start without the lock after a stall
   CHECK(count_detections(plan, Check::false_outage, [](Plan& p) { p.pauses = true; }) > 0);
 }
 
+TEST_CASE("the false outage check allows an early loss just before the end of the wait") {
+  CHECK_SCENARIO(R"(
+nodes 5   ttl 30s   hosts 1
+0s     nodes 4,5 go down
+0s     node 3 replies 200ms late
+0s     another client locks node 1 for 0.3s
+0s     a runs a job of 1s, waiting 0.4s, on error run
+expect a's job begins by 0.5s
+)");
+}
+
+TEST_CASE("the false held check allows an unrecorded start after the end of the wait") {
+  CHECK_SCENARIO(R"(
+nodes 3   ttl 30s   hosts 2   network 0ms
+0s     a runs a job of 0.8s
+0.1s   b runs a job of 1s, once for x, waiting 1s
+0.5s   node 3 hangs
+2s     nodes 1,2 hold b's key
+2s     node 2 hangs
+expect b ends with held
+expect b ends after 3.7s
+expect b never runs a job
+)");
+}
+
+TEST_CASE("the missed fallback check detects runs that ignore --on-error run") {
+  CHECK(count_detections(failed_majority_plan_from_seed(1), Check::missed_fallback,
+                         [](Plan& p) { p.broken.ignores_on_error = true; }) > 0);
+}
+
+TEST_CASE("the missed fallback check allows a run past its fallback to block another") {
+  CHECK_SCENARIO(R"(
+nodes 3   ttl 30s   hosts 2
+0s     nodes 2,3 hang
+0s     a runs a job of 1s, once for x, waiting 8s, on error run, fallback after 4s, too late after 5s
+0.1s   b runs a job of 1s, once for x, waiting 8s, on error run, fallback after 1.3s, too late after 2.3s
+1s     b cannot receive from node 1
+expect 0 jobs
+expect 2 errors
+)");
+}
+
+TEST_CASE("the missed fallback check allows mixed replies from two remaining servers") {
+  CHECK_SCENARIO(R"(
+nodes 5   ttl 30s   hosts 2
+0s     nodes 3,4,5 hang
+0s     a's requests reach node 2 40ms late
+0s     b's requests reach node 1 40ms late
+0s     all run a job of 1s, waiting 1s, on error run
+expect 0 jobs
+expect 2 errors
+)");
+}
+
+TEST_CASE("the missed fallback check allows a late grant from the remaining server") {
+  CHECK_SCENARIO(R"(
+nodes 3   ttl 30s   hosts 2
+0s     nodes 2,3 hang
+0s     a runs a job of 1s, waiting 4s, on error run
+10ms   b runs a job of 1s, waiting 4s, on error run
+1s     b cannot receive from node 1
+expect 0 jobs
+expect 2 errors
+)");
+}
+
 TEST_CASE("the report checks detect failures that no host prints") {
   const std::pair<Check, Defects> cases[] = {
       {Check::unreported, {.history_is_hidden = true}},

@@ -10,12 +10,13 @@ namespace redlock::sim {
 
 const char* name_of(Check check) {
   static constexpr const char* kNames[kChecks] = {
-      "exclusion",  "validity",       "early start", "outlived",         "foreign key",
-      "leaked key", "heal",           "fencing",     "pending requests", "request rate",
-      "busy loop",  "wait",           "liveness",    "false loss",       "early exit",
-      "history",    "missed run",     "silent miss", "false held",       "false outage",
-      "repeated",   "start limit",    "false start", "false done",       "false exhausted",
-      "false late", "false recorded", "late skip",   "false paused",     "unreported"};
+      "exclusion",       "validity",   "early start",    "outlived",         "foreign key",
+      "leaked key",      "heal",       "fencing",        "pending requests", "request rate",
+      "busy loop",       "wait",       "liveness",       "false loss",       "early exit",
+      "history",         "missed run", "silent miss",    "false held",       "false outage",
+      "missed fallback", "repeated",   "start limit",    "false start",      "false done",
+      "false exhausted", "false late", "false recorded", "late skip",        "false paused",
+      "unreported"};
   return kNames[static_cast<int>(check)];
 }
 
@@ -42,6 +43,7 @@ void Checks::after_step() {
 
 void Checks::on_run_start(const Host& host) {
   runs_[host.index] = RunState();
+  state_of(host).began = host.local();
   join_contest(host);
 }
 
@@ -138,20 +140,6 @@ void Checks::on_job_start(const Host& host, std::uint64_t fence) {
   slot.last_job_start = world_.schedule.now();
   occurrences.on_job_start(host);
   reports.on_job_start(host);
-}
-
-/// Such a job may overlap any other, so a fault of a minority of the servers does not justify it.
-void Checks::on_unlocked_start(const Host& host) {
-  ++world_.counts.jobs;
-  contest_.job_ran = true;
-  world_.record(host.index, "job starts without the lock");
-
-  const auto is_healthy = [&](const auto& link) {
-    return link->last_fault() < host.began() && state_of(host).servers[link->server()].has_answered;
-  };
-  if (std::ranges::count_if(host.links, is_healthy) * 2 <= std::ssize(host.links)) return;
-  violate(Check::false_outage,
-          host_name(host.index) + " starts without the lock although a majority is healthy");
 }
 
 bool Checks::fencing_applies(const Host& host) const {

@@ -43,6 +43,7 @@ enum class Check {
   silent_miss,       ///< if a slot is free and no contender runs, one of them reports an error
   false_held,        ///< "held" implies that a quorum has just named one holder, for every slot
   false_outage,      ///< no job starts without the lock if a healthy majority has answered its run
+  missed_fallback,   ///< if the lock is free in an outage, --on-error run starts a job
   repeated,          ///< no job starts for an occurrence after its success is recorded
   start_limit,       ///< at most --attempts jobs start for an occurrence
   false_start,       ///< neither a lost vote nor a COMMAND that was not executed counts as a start
@@ -54,7 +55,7 @@ enum class Check {
   false_paused,      ///< "paused" implies that a quorum had a pause during the run
   unreported,        ///< no occurrence fails silently; see report_checks.h
 };
-inline constexpr int kChecks = 30;
+inline constexpr int kChecks = 31;
 
 const char* name_of(Check check);
 
@@ -109,8 +110,21 @@ class Checks {
     std::deque<TimePoint> request_times;  ///< renewals and heals within the last TTL
     std::deque<TimePoint> waiting_times;  ///< requests before the grant, within the last second
   };
+  /// What the servers have replied in one attempt.
+  struct Votes {
+    std::size_t grants = 0;
+    std::size_t refusals = 0;
+    std::size_t before_rollback = 0;          ///< grants and refusals
+    bool ended_within_wait = false;           ///< it was not aborted by the end of -w
+    bool is_after_fallback = false;           ///< it began too late to lead to the fallback
+    bool was_blocked_after_fallback = false;  ///< by another run with is_after_fallback
+    /// The earliest expiry of another run's key in any reply, including those to the release and
+    /// of the wait queue, on the host's clock; nullopt if none had such a key.
+    std::optional<TimePoint> other_key_expires = {};
+  };
   /// The current run of a host.
   struct RunState {
+    TimePoint began;  ///< on the host's clock
     bool granted = false;
     TimePoint granted_at = TimePoint::never();
     /// When a server last refused to set this run's key because it had another run's key.
@@ -126,6 +140,7 @@ class Checks {
     TimePoint last_held = TimePoint::past();  ///< when a server last reported a holder
     /// For each slot and each of its holders, when each server has last reported that holder.
     std::array<std::map<std::string, std::map<std::size_t, TimePoint>>, kMaxSlots> holders;
+    std::map<core::Attempt, Votes> votes;  ///< has an entry for every attempt that sent a request
     Duration slowest_reply;
     core::Attempt job_attempt;         ///< the attempt whose job has begun
     std::vector<ServerState> servers;  ///< indexed by server
@@ -136,7 +151,8 @@ class Checks {
   struct Contest {
     std::uint64_t first_run = 0;
     std::size_t started = 0;
-    std::size_t skipped = 0;  ///< ended with "held"
+    std::size_t skipped = 0;           ///< ended with "held"
+    std::size_t without_fallback = 0;  ///< ended in an outage, and without an excuse
     bool job_ran = false;
     std::set<std::uint32_t> taken_slots = {};  ///< a key of no contender was seen in these
   };
@@ -168,6 +184,13 @@ class Checks {
   bool may_miss_silently(const Host& host);
   void leave_contest(const Host& host, const core::Verdict& verdict);
   void check_missed_run(const Host& host);
+  // checks_on_error.cpp
+  void record_attempt(const Host& host);
+  void record_vote(const Host& host, const core::Request& request, const core::Outcome& outcome);
+  Votes votes_of(const Host& host, std::size_t attempts_ago);
+  bool may_mistake_lost_vote(const Host& host);
+  bool may_miss_fallback(const Host& host, std::size_t remaining_servers);
+  void check_fallback(const Host& host);
 
   bool fencing_applies(const Host& host) const;
   std::size_t keys_of(const Host& host, bool include_lost);

@@ -111,6 +111,7 @@ void Checks::on_reply(const Host& host, const core::ServerReply& reply) {
   std::vector<Message>& pending = run.servers[reply.server.get()].pending;
   const auto answered = std::ranges::find(
       pending, reply.request, [](const Message& message) { return message.request.id; });
+  record_vote(host, answered->request, reply.outcome);
   run.slowest_reply = std::max(run.slowest_reply, world_.schedule.now() - answered->sent);
   if (!world_.plan.broken.requests_stay_pending) pending.erase(answered);
 }

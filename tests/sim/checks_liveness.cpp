@@ -79,7 +79,16 @@ void Checks::record_holder(const Host& host, std::size_t server, std::uint32_t s
 void Checks::check_held(const Host& host) {
   const RunState& run = state_of(host);
   const Duration max_age = kMaxHolderAge + world_.plan.timing.node_timeout + run.slowest_reply * 4;
-  const TimePoint since = host.was_paused() ? host.began() : world_.schedule.now() - max_age;
+
+  // A run that has a quorum of keys may exceed its wait to record its start; see plan.h.
+  const Command& command = host.command();
+  const bool may_exceed_wait = !command.occurrence.empty() && command.wait > Duration() &&
+                               votes_of(host, 0).grants * 2 > host.links.size();
+  TimePoint end = world_.schedule.now();
+  if (may_exceed_wait)
+    end = std::min(end, host.began() + std::max(command.wait, command.outage_limit));
+
+  const TimePoint since = host.was_paused() ? host.began() : end - max_age;
   const auto is_confirmed = [&](const auto& holder) {
     const auto is_recent = [since](const auto& report) { return report.second >= since; };
     const auto servers = static_cast<std::size_t>(std::ranges::count_if(holder.second, is_recent));
@@ -130,7 +139,10 @@ void Checks::leave_contest(const Host& host, const core::Verdict& verdict) {
   if (is_skipped && ++contest_.skipped == contest_.started) {
     violate(Check::silent_miss, "all contenders report a holder, and none has run the job");
   }
-  if (verdict.ending == core::Ending::unavailable) check_missed_run(host);
+
+  if (verdict.ending != core::Ending::unavailable) return;
+  check_missed_run(host);
+  if (host.command().runs_unlocked) check_fallback(host);
 }
 
 /// Evaluated when the connect timeout expires, because the host may have given up too early.

@@ -19,21 +19,28 @@ void FaultInjector::begin() {
 }
 
 void FaultInjector::schedule_lasting_fault(Server& server) {
+  if (world_.plan.starts_in_outage) return inject_lasting_fault(server);
+
   const Duration delay = world_.rng.one_in(2) ? Duration() : world_.rng.ms_between(0, 2000);
-  world_.schedule.in(delay, [this, &server] {
-    switch (world_.rng.between(0, 2)) {
-      case 0:
-        server.crash(Memory::kept);
-        break;
-      case 1:
-        server.hang(TimePoint::never());
-        break;
-      default:
-        world_.for_links_of(server.index,
-                            [](Link& link) { link.block(Direction::both, TimePoint::never()); });
-        break;
-    }
-  });
+  world_.schedule.in(delay, [this, &server] { inject_lasting_fault(server); });
+}
+
+void FaultInjector::inject_lasting_fault(Server& server) {
+  switch (world_.rng.between(0, world_.plan.starts_in_outage ? 3 : 2)) {
+    case 0:
+      server.crash(Memory::kept);
+      break;
+    case 1:
+      server.hang(TimePoint::never());
+      break;
+    case 2:
+      world_.for_links_of(server.index,
+                          [](Link& link) { link.block(Direction::both, TimePoint::never()); });
+      break;
+    default:
+      server.fail_writes(WriteFault::out_of_memory, TimePoint::never());
+      break;
+  }
 }
 
 void FaultInjector::schedule_write_fault() {

@@ -22,8 +22,9 @@ class FaultInjector {
   void schedule_job_pause();
   /// Makes the writes of some or all servers fail, at random times.
   void schedule_write_fault();
-  /// Makes `server` silent or stops it, before or during the first runs; see Plan::failed_servers.
+  /// Makes `server` fail before or during the first runs; see Plan::failed_servers.
   void schedule_lasting_fault(Server& server);
+  void inject_lasting_fault(Server& server);
   void inject_random_fault();
   /// Randomly timed faults would rarely fall between a write to the record and its reply.
   void inject_after_write(std::size_t server);

@@ -73,7 +73,7 @@ void Host::begin(const Command& command) {
   config.supervision.once_per = world_.plan.once_per;
   config.supervision.shares_terminal = true;
   config.supervision.kill_after_signal = command.kill_after_signal;
-  config.supervision.runs_unlocked = command.runs_unlocked;
+  config.supervision.runs_unlocked = command.runs_unlocked && !world_.plan.broken.ignores_on_error;
   inbox_.clear();
   floors_.clear();
   runner.end();

@@ -173,4 +173,27 @@ Plan failed_minority_plan_from_seed(std::uint64_t seed) {
   return plan;
 }
 
+Plan failed_majority_plan_from_seed(std::uint64_t seed) {
+  Rng rng(seed * 2 + 1);
+  Plan plan;
+  plan.seed = seed;
+  plan.starts_in_outage = true;
+  plan.timing = core::Timing::for_ttl(core::kDefaultTtl);
+  plan.hosts = static_cast<std::size_t>(rng.between(2, 5));
+  plan.runs_each = 1;
+
+  plan.servers = rng.one_in(3) ? 5 : 3;
+  plan.failed_servers = plan.servers - 1 - rng.draw() % (plan.servers / 2);
+  plan.fault_period = Duration::seconds(90);
+  plan.max_delay = plan.max_connect_time = rng.ms_between(1, 5);
+  if (rng.one_in(2)) plan.max_distance = rng.ms_between(0, 80);
+
+  if (rng.one_in(2)) {
+    plan.occurrences = {1};
+  } else if (rng.one_in(2)) {
+    plan.slots = static_cast<std::uint32_t>(rng.between(2, kMaxSlots));
+  }
+  return plan;
+}
+
 }  // namespace redlock::sim

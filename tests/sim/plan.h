@@ -25,7 +25,26 @@
 // With --on-error run, the check for a false outage assumes that the wait allows for one attempt,
 // and that the runner is not paused; see that option in redlock-run(1). With --wait-replicas, it
 // also assumes that no server has failed. A rollback ends a pending WAIT with an error, which then
-// counts towards an outage together with the failed server.
+// counts towards an outage together with the failed server. The check has one exception:
+// - Early loss. With two servers down, one refusal can lose a vote before the distant servers have
+//   replied, which looks like an outage. The job may start if the wait then ends before another
+//   attempt is complete, and a key that was reported meanwhile has expired.
+//
+// The check for a missed fallback requires one of the contenders for a free lock to start the job.
+// It assumes that all of them have --on-error run and begin well before --max-delay, and that the
+// remaining servers have their replicas. Otherwise runs that cannot start the job keep taking those
+// servers. It also assumes that the failed majority has answered no contender, because a lost
+// server's report of a holder counts until its TTL. It excuses a miss if one of these applies to a
+// contender when it gives up, or reaches the fallback of --max-delay:
+// - Past fallback. It is blocked by a run that has continued beyond its own fallback.
+// - Mixed replies. One of its last two attempts has got a grant, but has also seen another run's
+//   key: on a second remaining server, or in the reply to its release.
+// - Late grant. It has seen another run's key, and its last attempt has ended before a remaining
+//   server has replied.
+//
+// The check for a false "held" limits the confirmation's age at the exit, with one exception:
+// - Unrecorded start. A run with an occurrence and a quorum of keys may exceed its wait in order to
+//   record its start. If that fails, the age at the end of the wait counts.
 #pragma once
 
 #include <cstdint>
@@ -77,6 +96,7 @@ struct Defects {
   bool notices_name_nobody = false;
   // Host defects.
   bool gives_up_early = false;  ///< after 100 ms
+  bool ignores_on_error = false;
   std::optional<core::Ending> unavailable_reported_as = {};
   bool guard_ignores_deadlines = false;
   bool starts_before_granted = false;
@@ -137,6 +157,9 @@ struct Plan {
   bool busy = false;
   /// This many servers, the last ones, become silent or go down for the rest of the fault period.
   std::size_t failed_servers = 0;
+  /// Instead, they are silent, down or full from the beginning. All hosts then start the same
+  /// command within a second, with --on-error run.
+  bool starts_in_outage = false;
   FaultScope fault_scope = FaultScope::all;
   DataLoss data_loss = DataLoss::none;
   bool crashes = false;        ///< servers crash and restart
@@ -176,5 +199,8 @@ Plan healthy_plan_from_seed(std::uint64_t seed);
 /// The same without replicas, on three or five servers of which a minority fails. Half of these
 /// plans have occurrences.
 Plan failed_minority_plan_from_seed(std::uint64_t seed);
+/// Hosts that start together with the default timing, after a majority of three or five servers has
+/// failed. Half of these plans have an occurrence, and a quarter have slots.
+Plan failed_majority_plan_from_seed(std::uint64_t seed);
 
 }  // namespace redlock::sim

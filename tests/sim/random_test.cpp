@@ -88,8 +88,9 @@ void check_random_plans(Plan (*plan_of)(std::uint64_t), std::uint64_t default_co
   MESSAGE("at most " << sum.peak_requests << " requests per server and TTL, "
                      << sum.peak_fault_free_requests << " without faults, and "
                      << sum.peak_idle_wakeups << " idle wakeups per second");
-  // Verify that faults were actually exercised, or in a busy fleet, that waits have expired.
-  if (count >= 300 && plan_of(first).busy) {
+  // Verify that faults were actually exercised, or that runs have blocked each other.
+  const Plan sample = plan_of(first);
+  if (count >= 300 && (sample.busy || sample.starts_in_outage)) {
     CHECK(sum.gave_up > 0);
   } else if (count >= 300) {
     CHECK(sum.losses > 0);
@@ -97,7 +98,7 @@ void check_random_plans(Plan (*plan_of)(std::uint64_t), std::uint64_t default_co
     CHECK((sum.heals > 0) == (plan_of != long_lease_plan_from_seed));
     CHECK(sum.restarts > 0);
   }
-  if (count >= 300 && !plan_of(first).occurrences.empty()) {
+  if (count >= 300 && !sample.occurrences.empty() && !sample.starts_in_outage) {
     CHECK(sum.already_done > 0);
     CHECK(sum.exhausted > 0);
   }
@@ -140,6 +141,15 @@ TEST_CASE("random simulation runs of a busy fleet on healthy servers start no un
 
 TEST_CASE("random simulation runs of a busy fleet with a failed minority start no unlocked job") {
   check_random_plans(failed_minority_plan_from_seed, test::full_or_quick(1500U, 100U));
+}
+
+TEST_CASE("random simulation runs that start together after a majority has failed run the job") {
+  check_random_plans(failed_majority_plan_from_seed, test::full_or_quick(1500U, 100U));
+}
+
+TEST_CASE("a vote that is lost before distant servers reply does not hide a holder") {
+  const Plan plan = failed_minority_plan_from_seed(2777753789);
+  CHECK(passes(plan, run_simulation(plan)));
 }
 
 TEST_CASE("a run whose replies became stale while it was paused continues to its outage limit") {

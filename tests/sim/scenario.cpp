@@ -271,6 +271,7 @@ const std::vector<Statement<bool>> kExpectations = {
      [](World& w, const Captured& c) {
        return w.counts.jobs == static_cast<std::uint64_t>(c.numbers[0]);
      }},
+    {"some host runs a job", [](World& w, const Captured&) { return w.counts.jobs > 0; }},
     {"NUMBER errors|error",
      [](World& w, const Captured& c) { return std::ssize(w.mail.all()) == c.numbers[0]; }},
     {"HOST prints an error",

@@ -97,6 +97,77 @@ expect b's job begins after 2.4s
   }
 }
 
+namespace {
+
+/// The options of a crontab line with `-w 1m --max-delay 10s`.
+constexpr const char* kWithMaxDelay =
+    "once for x, 1 attempt, waiting 60s, fallback after 9s, too late after 10s";
+
+/// Three hosts start a job with `options`, `interval_ms` apart, after the `faults`.
+void check_some_host_runs(const std::string& settings, const std::string& faults,
+                          const std::string& options, int interval_ms = 0) {
+  const std::string scenario = fmt::format(R"(
+{0}   ttl 30s   hosts 3
+{1}
+0s     a runs a job of 1s, on error run, {2}
+{3}ms  b runs a job of 1s, on error run, {2}
+{4}ms  c runs a job of 1s, on error run, {2}
+70s    no job runs
+expect some host runs a job
+)",
+                                           settings, faults, options, interval_ms, interval_ms * 2);
+  CAPTURE(scenario);
+  CHECK_SCENARIO(scenario);
+}
+
+}  // namespace
+
+TEST_CASE("if a majority is silent, one of the hosts that start together runs the job") {
+  const std::string scheduled = "once for x, 1 attempt, without waiting";
+  check_some_host_runs("nodes 3", "0s nodes 2,3 hang", scheduled);
+  check_some_host_runs("nodes 3", "0s nodes 2,3 hang", scheduled, /*interval_ms=*/400);
+  check_some_host_runs("nodes 3", "0s nodes 2,3 hang", "without waiting");
+  check_some_host_runs("nodes 3", "0s nodes 2,3 hang", kWithMaxDelay);
+  check_some_host_runs("nodes 3   slots 2", "0s nodes 2,3 hang", "without waiting");
+  check_some_host_runs("nodes 5", "0s nodes 3,4,5 hang", scheduled);
+  check_some_host_runs("nodes 3", "0s node 2 goes down\n0s node 3 hangs", scheduled);
+}
+
+TEST_CASE("if a majority is full, one of the hosts that start together runs the job") {
+  check_some_host_runs("nodes 3   network 20ms", "0s nodes 2,3 run out of memory", kWithMaxDelay);
+}
+
+TEST_CASE("a holder, pause or cooldown on the remaining server prevents a start without the lock") {
+  for (const std::string cause : {"another client locks node 1 for 60s",
+                                  "the job is paused on node 1", "c runs a job of 0.1s"}) {
+    CAPTURE(cause);
+    CHECK_SCENARIO(fmt::format(R"(
+nodes 3   ttl 30s   hosts 3   min-hold 60s
+0s     {}
+1s     nodes 2,3 hang
+2s     a runs a job of 1s, without waiting, on error run
+2s     b runs a job of 1s, waiting 10s, on error run
+expect a never runs a job
+expect b never runs a job
+expect 2 errors
+)",
+                               cause));
+  }
+}
+
+TEST_CASE("a holder that only the lost servers have reported prevents a start until its TTL") {
+  constexpr const char* kScenario = R"(
+nodes 3   ttl 30s   hosts 3
+0s     another client locks nodes 2,3 for 25s
+0s     all run a job of 1s, waiting {}, on error run
+1s     nodes 2,3 hang
+40s    no job runs
+expect {}
+)";
+  CHECK_SCENARIO(fmt::format(kScenario, "24s", "0 jobs"));
+  CHECK_SCENARIO(fmt::format(kScenario, "30s", "some host runs a job"));
+}
+
 TEST_CASE("a wait that ends before the first reply counts as an outage") {
   CHECK_SCENARIO(R"(
 nodes 1   ttl 30s   hosts 1

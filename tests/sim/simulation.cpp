@@ -73,6 +73,46 @@ Command random_command(World& world) {
   return command;
 }
 
+/// A crontab line with --on-error run. It may have -w, and with an occurrence, --max-delay.
+Command outage_command(World& world) {
+  Rng& rng = world.rng;
+  Command command;
+  command.runs_unlocked = true;
+  command.job.duration = rng.ms_between(0, 300);
+  command.wait = rng.one_in(2) ? Duration() : rng.ms_between(1000, 60'000);
+  if (world.plan.occurrences.empty()) return command;
+
+  command.occurrence = "0";
+  command.max_starts = world.plan.occurrences.front();
+  if (rng.one_in(2)) command.late_in = rng.ms_between(3000, 30'000);
+  return command;
+}
+
+/// Starts the same command on all hosts, as cron does. --max-delay ends at the same time for all.
+void start_together(World& world) {
+  const Command line = outage_command(world);
+  const Duration spread = Duration::milliseconds(world.rng.one_in(2) ? 10 : 1000);
+
+  for (const auto& host : world.hosts) {
+    const Duration delay = world.rng.up_to(spread);
+    Command command = line;
+    if (line.late_in) {
+      command.late_in = *line.late_in - delay;
+      command.fallback = *command.late_in - Duration::seconds(1);
+    }
+    world.schedule.in(delay, [&host, command] { host->begin(command); });
+  }
+}
+
+void start_first_runs(World& world) {
+  if (world.plan.starts_in_outage) return start_together(world);
+
+  for (const auto& host : world.hosts) {
+    world.schedule.in(world.rng.ms_between(0, 300),
+                      [&world, &host] { host->begin(random_command(world)); });
+  }
+}
+
 void run_for(World& world, Duration span) {
   const TimePoint end = world.schedule.now() + span;
   world.schedule.at(end, [] {});
@@ -104,10 +144,7 @@ Report run_simulation(const Plan& plan, bool readable) {
     world.schedule.in(world.rng.ms_between(0, plan.busy ? 50 : 800),
                       [&] { host.begin(random_command(world)); });
   };
-  for (const auto& host : world.hosts) {
-    world.schedule.in(world.rng.ms_between(0, 300),
-                      [&world, &host] { host->begin(random_command(world)); });
-  }
+  start_first_runs(world);
   injector.begin();
   const Duration polling = plan.job_pauses ? world.checks.progress_limit() : Duration();
   const TimePoint end = TimePoint() + plan.fault_period + plan.timing.ttl * 100 + polling;
