@@ -212,10 +212,7 @@ inline std::vector<Intended> intended_since_120() {
        [](Comparison& c) {
          if (!c.scenario.outage || !c.step.has_value("--connect-timeout", {"inf"})) return;
          if (c.step.has("--wait") && !c.step.has("--schedule")) return;
-         // With a brief outage, only the result shows that the release has given up.
-         const bool has_given_up =
-             c.old.end < End::after_return || c.old.status == exit_with(69) ||
-             (c.step.has("--on-error") && c.scenario.outage->length == Outage::Length::brief);
+         const bool has_given_up = c.has_release_given_up() || c.old.status == exit_with(69);
          if (has_given_up && c.has_outlasted_outage()) c.allow_anything();
        },
        {.oldest = k110,
@@ -262,10 +259,13 @@ inline std::vector<Intended> intended_for_outages() {
        "a run waits for unavailable servers for an explicit --connect-timeout",
        [](Comparison& c) {
          // Without --schedule, -w limits the whole wait.
-         if (c.step.has("--schedule")
-                 ? c.step.has_value("--connect-timeout", {"1h", "inf"})
-                 : c.step.has_value("--connect-timeout", {"1h"}) && !c.step.has("--wait"))
-           c.allow_longer_wait();
+         if (c.step.has("--wait") && !c.step.has("--schedule")) return;
+
+         const bool covers_outage =
+             c.step.has_value("--connect-timeout", {"1h"}) ||
+             (c.step.has_value("--connect-timeout", {"inf"}) && c.step.has("--schedule")) ||
+             (c.step.has_value("--connect-timeout", {"2"}) && c.has_brief_outage());
+         if (covers_outage) c.allow_longer_wait();
        },
        {.oldest = k110,
         .outage = Outage{},
