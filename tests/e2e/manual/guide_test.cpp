@@ -101,6 +101,32 @@ TEST_CASE("guide: a rerun with the job's own line is not repeated, unlike an ext
   CHECK(sandbox.ran() == "run\nscheduled run\n");
 }
 
+TEST_CASE("guide: a rerun from zsh splits the crontab's variables as cron does") {
+  SKIP_UNLESS(is_privileged());
+  const Sandbox sandbox(kGroupMember);
+  sandbox.install_stub("/srv/report");
+  const std::string variables =
+      "export SHELL=$(command -v zsh) SITES='a b' TZ=" + NightlyZones().first_morning() + "\n";
+  const std::string line = replace_all(guide("Rerun a job", "nightly -c"), "./report",
+                                       "for s in $SITES; do ./report $s; done");
+  const std::string advice = code_span(kGuidePage, "Rerun a job", "SHELL=") + " ";
+
+  std::string prefix;
+  std::string expected = "nightly: report [a]\nnightly: report [b]\n";
+  SUBCASE("with the advice") {
+    prefix = advice;
+  }
+  SUBCASE("after a test at the start of the line") {
+    prefix = "test -d /srv && " + advice;
+  }
+  SUBCASE("without the advice") {
+    expected = "nightly: report [a b]\n";
+  }
+
+  CHECK_EXIT(sandbox.launch({"zsh", "-fc", variables + prefix + line}).run(), exit_with(0));
+  CHECK(sandbox.ran() == expected);
+}
+
 TEST_CASE("guide: a job is rerun after a failure, after a success and during a cooldown") {
   SKIP_UNLESS(is_privileged());
   const Sandbox sandbox(kGroupMember);

@@ -409,6 +409,28 @@ TEST_CASE("existing timer: several Exec lines run on one host, and a failure is 
   CHECK(contains(monitor.run().out, "app-cleanup: overdue"));
 }
 
+TEST_CASE("existing timer: several Exec lines run for a user whose login shell is git-shell") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("systemctl", "systemd"));
+  SKIP_UNLESS(has_program("git-shell", "git"));
+  const CleanupTimer timer;
+  const Sandbox& sandbox = timer.sandbox;
+  sandbox.write("/etc/passwd", replace_all(sandbox.read("/etc/passwd"), ":/srv:/bin/sh\n",
+                                           ":/srv:/usr/bin/git-shell\n"));
+  const std::string lines = "User=" + kGroupMember + "\n" + timer.blocks.several_commands;
+  timer.add(lines);
+  const SystemdHost host(sandbox);
+  CHECK_EXIT(host.shell("systemctl start app-cleanup").run(), exit_with(1));
+  CHECK(!sandbox.exists("/srv/log"));
+
+  const std::string advice = code_span(kConvertPage, "Units with several Exec lines", "-- sh");
+  timer.add(replace_all(lines, " -c ", " " + advice + " "));
+  CHECK_EXIT(sandbox.shell("redlock-run --yes --forget app-cleanup").run(), exit_with(0));
+  host.systemctl("daemon-reload");
+  host.systemctl("start app-cleanup");
+  CHECK(sandbox.read("/srv/log") == "app: prepare\napp: cleanup --expired\napp: notify\n");
+}
+
 TEST_CASE("existing timer: a cleanup from ExecStopPost= runs once, however the job ends") {
   SKIP_UNLESS(is_privileged());
   SKIP_UNLESS(has_program("systemctl", "systemd"));
