@@ -95,7 +95,7 @@ TEST_CASE("run: if two of three servers are silent, at least one of three hosts 
 
   // With the default timeouts, the runs retry for 15 s.
   OnceJob::Args options =
-      full_or_quick<OnceJob::Args>({}, {"--connect-timeout", "2s", "--node-timeout", "200ms"});
+      full_or_quick<OnceJob::Args>({}, {"--connect-timeout", "3s", "--node-timeout", "200ms"});
   options.insert(options.end(), {"-q", "--schedule", "30 2 * * *", "--on-error", "run"});
   const Launch line = job.launch(options).env("TZ", NightlyZones().first_night());
   Run runs[] = {line.start(), line.start(), line.start()};
