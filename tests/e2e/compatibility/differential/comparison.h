@@ -42,13 +42,10 @@ struct Comparison {
     return now.end == End::still_waiting && step.has_value("--wait", {"1h", "inf"}) &&
            job != nullptr && job->may_block();
   }
-  bool has_brief_outage() const {
-    return scenario.outage && scenario.outage->length == Outage::Length::brief;
-  }
   /// True if the release has given up during the outage. On a busy machine, even a brief one can
   /// outlast the second for which a release retries. Only the result shows that; see End.
   bool has_release_given_up() const {
-    if (!has_brief_outage()) return old.end < End::after_return;
+    if (scenario.outage->length != Outage::Length::brief) return old.end < End::after_return;
     if (step.has_value("--on-error", {"skip"}) && old.status == exit_with(75)) return true;
 
     const bool ran_without_lock = old.ran && !any_contains(old.output, "locked");

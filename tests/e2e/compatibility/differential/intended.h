@@ -259,13 +259,10 @@ inline std::vector<Intended> intended_for_outages() {
        "a run waits for unavailable servers for an explicit --connect-timeout",
        [](Comparison& c) {
          // Without --schedule, -w limits the whole wait.
-         if (c.step.has("--wait") && !c.step.has("--schedule")) return;
-
-         const bool covers_outage =
-             c.step.has_value("--connect-timeout", {"1h"}) ||
-             (c.step.has_value("--connect-timeout", {"inf"}) && c.step.has("--schedule")) ||
-             (c.step.has_value("--connect-timeout", {"2"}) && c.has_brief_outage());
-         if (covers_outage) c.allow_longer_wait();
+         if (c.step.has("--schedule")
+                 ? c.step.has_value("--connect-timeout", {"1h", "inf"})
+                 : c.step.has_value("--connect-timeout", {"1h"}) && !c.step.has("--wait"))
+           c.allow_longer_wait();
        },
        {.oldest = k110,
         .outage = Outage{},

@@ -24,6 +24,8 @@ struct Observation {
   std::string status;
   bool ran = false;
   End end = End::at_once;
+  /// A busy machine has prolonged a brief outage beyond kMinRetryTime.
+  bool was_outage_prolonged = false;
   /// The lines of standard output that are not JSON.
   Words output;
   /// By path: the values in JSON output ("stdout/runs/0/host"), in the result file

@@ -12,7 +12,9 @@ namespace redlock::test::differential {
 // from them: 1 s for a refused connection, 2 to 5 s for the generated limits and for one silent
 // connection, and 15 s for the default --connect-timeout.
 
-/// Shorter than the second for which every run retries a refused connection.
+/// How long every run retries a refused connection.
+constexpr milliseconds kMinRetryTime{1'000};
+/// Shorter than that, but the first run also sees the outage while the others are starting.
 constexpr milliseconds kBriefOutage{300};
 constexpr milliseconds kLongOutage{8'000};
 /// A step that lasts this long after the outage has begun is still waiting.

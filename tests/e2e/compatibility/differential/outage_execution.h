@@ -133,6 +133,7 @@ class OutageExecution {
   }
 
   void cut() {
+    since_cut_.emplace();
     const std::size_t count = outage_.is_rejection() ? 0 : outage_.servers;
     for (std::size_t i = 0; i < count; ++i) links_.at(i).cut(outage_.kind);
     is_cut_ = true;
@@ -147,6 +148,12 @@ class OutageExecution {
     for (ServerLink& link : links_) link.restore();
     std::filesystem::remove(directory_.file("hold"));
     is_cut_ = false;
+    restored_after_ = since_cut_->elapsed();
+  }
+
+  bool is_prolonged() const {
+    if (outage_.length != Outage::Length::brief || !since_cut_) return false;
+    return restored_after_.value_or(since_cut_->elapsed()) >= kMinRetryTime;
   }
 
   End current_end() const {
@@ -162,6 +169,7 @@ class OutageExecution {
   void observe(Contender& contender, End end) {
     Observation& seen = results_[contender.version].emplace_back();
     seen.end = end;
+    seen.was_outage_prolonged = is_prolonged();
     seen.status = end == End::still_waiting ? "none" : contender.run->wait().termination;
     seen.ran = has_run(contender);
     seen.output = lines_of(contender.run->out());
@@ -178,6 +186,8 @@ class OutageExecution {
   std::list<Contender> contenders_;
   std::optional<Stopwatch> started_;
   std::optional<Stopwatch> since_outage_;
+  std::optional<Stopwatch> since_cut_;
+  std::optional<milliseconds> restored_after_;
   bool is_cut_ = false;
   Results results_;
 };

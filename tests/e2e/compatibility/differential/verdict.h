@@ -75,6 +75,8 @@ class Verdict {
         comparison.previous = &scenario.steps[i - 1];
         comparison.previous_result = &current[i - 1];
       }
+      // The releases start first, so they can give up even if this version has the same limit.
+      if (comparison.old.was_outage_prolonged) comparison.allow_longer_wait();
       for (const Intended& entry : intended_) {
         if (!comparison.diverged && &entry != ignored && release >= entry.first &&
             release <= entry.last)
