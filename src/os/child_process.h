@@ -59,6 +59,7 @@ std::optional<Output> capture_output(const char* const* argv, Until until, std::
 
 /// Whether `call` can run without being killed by a seccomp(2) filter, such as systemd's
 /// SystemCallFilter=. If a filter is active, tries it in a child; returns false if fork fails.
+/// SIGCHLD must not be ignored, or the status of that child is lost.
 bool is_seccomp_safe(void (*call)());
 
 }  // namespace redlock::os

@@ -248,6 +248,10 @@ Launch& Launch::core_files_allowed() {
   core_files_ = true;
   return *this;
 }
+Launch& Launch::seccomp(SeccompFilter filter) {
+  filter_ = filter;
+  return *this;
+}
 Launch& Launch::ignoring(int signal) {
   ignored_.push_back(signal);
   return *this;
@@ -323,6 +327,7 @@ void Launch::exec_child(int out, int err, pid_t parent) const {
   if (nice_ && ::setpriority(PRIO_PROCESS, 0, *nice_) != 0) ::_exit(kSetUpFailed);
   const rlimit core{core_files_ ? RLIM_INFINITY : 0, RLIM_INFINITY};
   ::setrlimit(RLIMIT_CORE, &core);
+  if (filter_ && !filter_->install()) ::_exit(kSetUpFailed);
 
   std::vector<std::string> environment = base_environment();
   for (const auto& [name, value] : changed_env_) {

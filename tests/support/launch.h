@@ -15,6 +15,7 @@
 
 #include "base/unique_fd.h"
 #include "support/retry.h"
+#include "support/seccomp.h"
 #include "support/wait.h"
 
 namespace redlock::test {
@@ -87,6 +88,7 @@ class Launch {
   /// Sets the nice value. One below that of the test requires privileges.
   Launch& nice(int value);
   Launch& core_files_allowed();
+  Launch& seccomp(SeccompFilter filter);
   Launch& ignoring(int signal);
   Launch& blocking(int signal);
   Launch& blocking_all();
@@ -116,6 +118,7 @@ class Launch {
   mode_t umask_ = 022;
   std::optional<int> nice_;
   bool core_files_ = false;
+  std::optional<SeccompFilter> filter_;
   std::vector<int> ignored_;
   std::vector<int> blocked_;
 };

@@ -7,7 +7,10 @@
 #include <unistd.h>
 
 #include <array>
+#include <cerrno>
 #include <cstdint>
+#include <filesystem>
+#include <iterator>
 #include <nlohmann/json.hpp>
 #include <sstream>
 #include <string>
@@ -245,29 +248,116 @@ TEST_CASE("output files may be symlinks or FIFOs, but not /dev/stdout") {
   CHECK_EXIT(to_stdout, exit_with(64));
 }
 
+/// The user or group ID of a program that reads the report files.
+constexpr id_t kCollector = 4321;
+
+/// Makes `path` an empty file with these rights, and checks that `launch` fills it and keeps them.
+void check_access_is_kept(const Launch& launch, const std::string& path, uid_t owner, gid_t group,
+                          mode_t mode = 0640) {
+  touch(path);
+  REQUIRE(::truncate(path.c_str(), 0) == 0);
+  REQUIRE(::chown(path.c_str(), owner, group) == 0);
+  REQUIRE(::chmod(path.c_str(), mode) == 0);
+
+  CHECK(launch.run().err == "");
+
+  struct stat file{};
+  REQUIRE(::stat(path.c_str(), &file) == 0);
+  CHECK(file.st_size > 0);
+  CHECK(file.st_uid == owner);
+  CHECK(file.st_gid == group);
+  CHECK((file.st_mode & 07777) == mode);
+}
+
 TEST_CASE("a report file keeps its owner, group and mode") {
   SKIP_UNLESS(is_root());
   RedisServer server;
   const Unprivileged user;
-  constexpr gid_t kCollector = 4321;
   for (const char* const option : {"--result-file", "--metrics-file"}) {
     const std::string path = user.file(option);
-    touch(path);
-    REQUIRE(::chown(path.c_str(), Unprivileged::kUser, kCollector) == 0);
-    REQUIRE(::chmod(path.c_str(), 0640) == 0);
     // The owner is not a member of the group, and so cannot give it to a new file.
     for (const Launch& launch : {redlock(server, {option, path, "job", "true"}),
                                  user.job(server, {option, path}, {"true"})}) {
-      REQUIRE(::truncate(path.c_str(), 0) == 0);
-      CHECK(launch.run().err == "");
-      struct stat file{};
-      REQUIRE(::stat(path.c_str(), &file) == 0);
-      CHECK(file.st_size > 0);
-      CHECK(file.st_uid == Unprivileged::kUser);
-      CHECK(file.st_gid == kCollector);
-      CHECK((file.st_mode & 07777) == 0640);
+      check_access_is_kept(launch, path, Unprivileged::kUser, kCollector);
     }
   }
+}
+
+constexpr SeccompFilter kFatalChown{SYS_fchown};
+constexpr SeccompFilter kDeniedChown{SYS_fchown, SECCOMP_RET_ERRNO | EPERM};
+
+TEST_CASE("both report files describe the last run if a seccomp filter makes fchown fatal") {
+  RedisServer server;
+  const TempDir dir;
+  const std::string result = dir.file("result");
+  const std::string metrics = dir.file("metrics");
+  const Launch job = redlock(server, {"--result-file", result, "--metrics-file", metrics, "job"})
+                         .seccomp(kFatalChown);
+
+  CHECK(Launch(job).args({"true"}).run().err == "");
+  CHECK(Launch(job).args({"false"}).run().err == "");
+
+  CHECK(parsed(read_file(result))["outcome"] == "failure");
+  CHECK(contains(read_file(metrics), "outcome=\"success\"} 1\n"));
+  CHECK(contains(read_file(metrics), "outcome=\"failure\"} 1\n"));
+  CHECK(std::distance(std::filesystem::directory_iterator(dir.path()), {}) == 2);
+}
+
+TEST_CASE("--history replaces its metrics file if a seccomp filter makes fchown fatal") {
+  RedisServer server;
+  const TempDir dir;
+  CHECK_EXIT(redlock(server, {"job", "true"}).run(), exit_with(0));
+  const Launch history =
+      redlock(server, {"--history", "--metrics-file", dir.file("metrics")}).seccomp(kFatalChown);
+
+  for (const Launch& launch : {history, Launch(history).ignoring(SIGCHLD)}) {
+    const std::string metrics = dir.write("metrics", "");
+    CHECK_EXIT(launch.run(), exit_with(0));
+    CHECK(contains(read_file(metrics), "\"job\""));
+  }
+}
+
+TEST_CASE("a report file with mode 640 keeps its owner and group under a seccomp filter") {
+  SKIP_UNLESS(is_root());
+  RedisServer server;
+  const TempDir dir;
+  const std::string path = dir.file("report");
+  for (const SeccompFilter& filter : {kFatalChown, kDeniedChown}) {
+    for (const char* const option : {"--result-file", "--metrics-file"}) {
+      CAPTURE(filter.action);
+      CAPTURE(option);
+      const Launch job = redlock(server, {option, path, "job", "true"}).seccomp(filter);
+      check_access_is_kept(job, path, kCollector, ::getegid());
+      check_access_is_kept(job, path, 0, kCollector);
+    }
+  }
+}
+
+TEST_CASE("a report file keeps its owner under a seccomp filter that allows fchown") {
+  SKIP_UNLESS(is_root());
+  RedisServer server;
+  const TempDir dir;
+  const std::string path = dir.file("result");
+  const Launch job = redlock(server, {"--result-file", path, "job", "true"}).seccomp({SYS_reboot});
+  check_access_is_kept(job, path, kCollector, kCollector, 0600);
+}
+
+/// With systemd's PrivateUsers=, the groups of the file and of its directory both appear as 65534.
+TEST_CASE("a report file keeps a group that is not mapped in the user namespace") {
+  SKIP_UNLESS(is_root());
+  const std::vector<std::string> private_users{"unshare", "--map-root-user"};
+  SKIP_UNLESS((Requirement{Launch({"true"}).under(private_users).run().termination == exit_with(0),
+                           "user namespaces"}));
+  RedisServer server;
+  const TempDir dir;
+  REQUIRE(::chown(dir.path().c_str(), 0, kCollector + 1) == 0);
+  REQUIRE(::chmod(dir.path().c_str(), S_ISGID | 0755) == 0);
+
+  // The build directory may belong to a user who is not mapped either.
+  const std::string program = dir.write("redlock-run", read_file(binary()), 0755);
+  const std::string path = dir.file("result");
+  Launch job({program, "-r", server.url(), "--result-file", path, "job", "true"});
+  check_access_is_kept(job.under(private_users), path, 0, kCollector);
 }
 
 TEST_CASE("a report file keeps its access control list") {
@@ -280,11 +370,17 @@ TEST_CASE("a report file keeps its access control list") {
   constexpr const char* kName = "system.posix_acl_access";
   SKIP_UNLESS((Requirement{::setxattr(path.c_str(), kName, acl.data(), sizeof acl, 0) == 0,
                            "a temporary directory with POSIX ACLs"}));
-  CHECK(redlock(server, {"--metrics-file", path, "job", "true"}).run().err == "");
-  CHECK(contains(read_file(path), "redlock_run_runs_total"));
-  std::array<std::uint32_t, 11> kept{};
-  CHECK(::getxattr(path.c_str(), kName, kept.data(), sizeof kept) == sizeof kept);
-  CHECK(kept == acl);
+
+  const Launch job = redlock(server, {"--metrics-file", path, "job", "true"});
+  for (const Launch& launch :
+       {job, Launch(job).seccomp(kFatalChown), Launch(job).seccomp(kDeniedChown)}) {
+    REQUIRE(::truncate(path.c_str(), 0) == 0);
+    CHECK(launch.run().err == "");
+    CHECK(contains(read_file(path), "redlock_run_runs_total"));
+    std::array<std::uint32_t, 11> kept{};
+    CHECK(::getxattr(path.c_str(), kName, kept.data(), sizeof kept) == sizeof kept);
+    CHECK(kept == acl);
+  }
 }
 
 TEST_CASE("another program's lock on the directory does not prevent the metrics") {
