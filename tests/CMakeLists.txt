@@ -137,13 +137,14 @@ add_library(late_reaping MODULE preload/late_reaping.cpp)
 add_library(plain_vfork MODULE preload/plain_vfork.cpp)
 add_library(next_minute MODULE preload/next_minute.cpp)
 add_library(clock_ahead MODULE preload/clock_ahead.cpp)
+add_library(crash MODULE preload/crash.cpp)
 add_library(host_name MODULE preload/host_name.cpp)
 add_library(guard_without_malloc MODULE preload/guard_without_malloc.cpp)
 target_compile_definitions(e2e PRIVATE RR_SLOW_EXEC="$<TARGET_FILE:slow_exec>" RR_LATE_REAPING="$<TARGET_FILE:late_reaping>"
   RR_NEXT_MINUTE="$<TARGET_FILE:next_minute>" RR_CLOCK_AHEAD="$<TARGET_FILE:clock_ahead>"
   RR_HOST_NAME="$<TARGET_FILE:host_name>" RR_GUARD_WITHOUT_MALLOC="$<TARGET_FILE:guard_without_malloc>"
-  RR_PLAIN_VFORK="$<TARGET_FILE:plain_vfork>")
-add_dependencies(e2e slow_exec late_reaping next_minute clock_ahead host_name guard_without_malloc plain_vfork)
+  RR_PLAIN_VFORK="$<TARGET_FILE:plain_vfork>" RR_CRASH="$<TARGET_FILE:crash>")
+add_dependencies(e2e slow_exec late_reaping next_minute clock_ahead host_name guard_without_malloc plain_vfork crash)
 
 add_library(empty_module MODULE e2e/empty_module.cpp)
 target_compile_definitions(e2e PRIVATE RR_EMPTY_MODULE="$<TARGET_FILE:empty_module>")

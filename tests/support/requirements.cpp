@@ -6,8 +6,11 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <filesystem>
+
 #include "base/unique_fd.h"
 #include "support/launch.h"
+#include "support/temp_dir.h"
 
 namespace redlock::test {
 namespace {
@@ -46,6 +49,14 @@ Requirement can_unshare() {
 
 Requirement can_increase_nice_value() {
   return {::getpriority(PRIO_PROCESS, 0) < 19, "a nice value below 19"};
+}
+
+Requirement can_write_core_files() {
+  const TempDir dir;
+  // Do not try it if the dump would go to another directory or to the machine's crash reporter.
+  if (read_file("/proc/sys/kernel/core_pattern").find_first_of("/|@") == std::string::npos)
+    Launch({"prlimit", "--core=unlimited", "sh", "-c", "kill -ABRT $$"}).cwd(dir.path()).run();
+  return {!std::filesystem::is_empty(dir.path()), "core files in the working directory"};
 }
 
 Requirement has_ipv6() {

@@ -21,6 +21,8 @@ Requirement can_inspect_runner();
 Requirement can_unshare();
 /// The nice value of the test is below the maximum, so any user can give a process a higher one.
 Requirement can_increase_nice_value();
+/// A process that raises its limit dumps core into its working directory.
+Requirement can_write_core_files();
 /// A socket can be bound to ::1.
 Requirement has_ipv6();
 /// HungMount works.

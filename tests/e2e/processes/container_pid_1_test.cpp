@@ -1,6 +1,7 @@
 // Running as PID 1 of a container, as its child, and with unrelated children and orphans.
 #include <doctest/doctest.h>
 #include <signal.h>
+#include <sys/stat.h>
 
 #include <algorithm>
 #include <iterator>
@@ -14,6 +15,7 @@
 #include "support/process.h"
 #include "support/requirements.h"
 #include "support/temp_dir.h"
+#include "support/unprivileged.h"
 #include "support/wait.h"
 
 namespace redlock::test {
@@ -187,6 +189,79 @@ TEST_CASE("as init, the runner reaps unrelated orphans and does not kill running
   CHECK(std::count(children.begin(), children.end(), guard) == 1);
   touch(dir.file("go"));
   CHECK_EXIT(run.wait(), exit_with(0));
+}
+
+/// The runner changes its directory after it has given up its descriptors.
+void wait_until_detached(pid_t runner) {
+  REQUIRE(wait_until([runner] { return proc_link(runner, "cwd") == "/"; }));
+}
+
+ProcessResult read_environment(const Unprivileged& user, pid_t process) {
+  return user.launch({"cat", "/proc/" + std::to_string(process) + "/environ"}).run();
+}
+
+TEST_CASE("as init, the runner's user can reach its standard descriptors and its variables") {
+  SKIP_UNLESS(is_privileged());
+  RedisServer server({.password = "hunter2"});
+  const Unprivileged user;
+  Pipe log;
+  REQUIRE(::fchmod(log.writer.get(), 0666) == 0);
+  const Launch container = user.job(server, {"-w", "inf"}, {"sleep", "600"})
+                               .env("APP_MODE", "live")
+                               .env("REDLOCK_RUN_REDIS", server.url(":hunter2"))
+                               .env("REDLOCK_RUN_PASSWORD", "hunter2")
+                               .env("REDLOCK_RUN_SENTINEL_PASSWORD", "hunter2")
+                               .env("REDISCLI_AUTH", "hunter2")
+                               .stdin_text("input")
+                               .descriptor(1, log.writer.get())
+                               .cwd(user.file("."))
+                               .under(kAsInit);
+  const Run leader = container.start();
+  wait_until_detached(runner_of(leader));
+  Run standby = container.start();
+  standby.run_until([&] { return server.exists("{lock:job}:waiters"); });
+  CHECK_EXIT(read_environment(user, guard_of(runner_of(leader))), exit_with(1));
+
+  for (const pid_t runner : {runner_of(standby), runner_of(leader)}) {
+    const std::string variables = read_environment(user, runner).out;
+    CHECK(contains(variables, "APP_MODE=live"));
+    CHECK(!contains(variables, "hunter2"));
+
+    CHECK(proc_link(runner, "fd/0") != "/dev/null");
+    const std::string script = "echo logged >> /proc/" + std::to_string(runner) + "/fd/1";
+    CHECK_EXIT(user.launch({"sh", "-c", script}).run(), exit_with(0));
+    ::kill(runner, SIGTERM);
+  }
+
+  log.writer.reset();
+  CHECK(drain(log.reader.get()) == "logged\nlogged\n");
+}
+
+TEST_CASE("below init, the runner is not dumpable, and gives up stdin and stdout") {
+  SKIP_UNLESS(is_privileged());
+  RedisServer server;
+  const Unprivileged user;
+  const Run run = user.job(server, {}, {"sleep", "600"})
+                      .stdin_text("input")
+                      .cwd(user.file("."))
+                      .under(kBelowInit)
+                      .start();
+  const pid_t runner = runner_of(run);
+  wait_until_detached(runner);
+
+  CHECK_EXIT(read_environment(user, runner), exit_with(1));
+  CHECK(proc_link(runner, "fd/0") == "/dev/null");
+  CHECK(proc_link(runner, "fd/1") == "/dev/null");
+}
+
+TEST_CASE("as init, the runner ignores the signals of a crash if another process sends them") {
+  SKIP_UNLESS(is_privileged());
+  RedisServer server;
+  const Unprivileged user;
+  const std::string script =
+      "for signal in ABRT BUS FPE ILL SEGV SYS TRAP; do kill -$signal 1; done; "
+      "until grep -q '^ShdPnd:.0*$' /proc/1/status; do sleep 0.01; done; cat /proc/1/environ";
+  CHECK_EXIT(user.job(server, {}, {"sh", "-c", script}).under(kAsInit).run(), exit_with(0));
 }
 
 /// Wraps the launch in a shell that starts a background job and then execs redlock-run.
