@@ -2,6 +2,7 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 #include "support/document.h"
 #include "support/launch.h"
@@ -25,17 +26,23 @@ printf %s "$1" | crontab -u "$4" -
 exec env -i TZ=UTC RR_TIME="$2" LD_PRELOAD="$3" /usr/sbin/cron -f
 )";
 
+/// The command that runs kCron inside `sandbox`.
+inline std::vector<std::string> cron_command(const Sandbox& sandbox, const std::string& crontab,
+                                             const std::string& host) {
+  const std::string library = "/srv/next_minute.so";  // the sandbox may hide the build directory
+  if (!sandbox.exists(library)) sandbox.write(library, read_file(RR_NEXT_MINUTE));
+  const std::string start = std::to_string(kHalfPastTwo - 30);
+  return {"unshare", "--mount", "--uts", "sh",    "-c",           kCron,
+          "sh",      crontab,   start,   library, sandbox.user(), host};
+}
+
 /// Starts cron on a simulated host whose clock immediately reaches 02:30. Jobs read the real clock,
 /// so they get `zone` as TZ, which cron itself ignores. By default the host has a new name.
 inline Run start_cron(const Sandbox& sandbox, const std::string& crontab, const std::string& zone,
                       std::string host = "") {
   static int hosts = 0;
   if (host.empty()) host = "web" + std::to_string(++hosts);
-  const std::string library = "/srv/next_minute.so";  // the sandbox may hide the build directory
-  if (!sandbox.exists(library)) sandbox.write(library, read_file(RR_NEXT_MINUTE));
-  return Launch({"unshare", "--mount", "--uts", "sh", "-c", kCron, "sh",
-                 "TZ=" + zone + "\n" + crontab, std::to_string(kHalfPastTwo - 30), library,
-                 sandbox.user(), host})
+  return Launch(cron_command(sandbox, "TZ=" + zone + "\n" + crontab, host))
       .under(sandbox.command_prefix())
       .start();
 }

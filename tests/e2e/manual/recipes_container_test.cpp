@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "e2e/manual/cron_daemon.h"
 #include "e2e/manual/recipes_prefork.h"
 #include "e2e/recipes_zone.h"
 #include "support/document.h"
@@ -144,6 +145,39 @@ TEST_CASE("container: the probe passes on a standby, and checks the application 
   CHECK_EXIT(probe(leader), exit_with(7));
 }
 
+/// The manual's entry point with `command`, as root without CAP_SYS_PTRACE, which is Docker's
+/// default. That capability would give access to any process in /proc.
+Launch default_container(const Sandbox& sandbox, const std::vector<std::string>& command) {
+  return as_container(Launch(array_in(recipe("Container image", "ENTRYPOINT "), "ENTRYPOINT "))
+                          .args(command)
+                          .under({"setpriv", "--bounding-set=-sys_ptrace", "--inh-caps=-all"}))
+      .under(sandbox.command_prefix());
+}
+
+TEST_CASE("container: a cron job writes to the container's log through /proc/1/fd/1") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("cron", "cron"));
+  const Sandbox sandbox("root");
+  const std::string crontab = "* * * * * echo the job has run >> /proc/1/fd/1 2>&1\n";
+  Run container = default_container(sandbox, cron_command(sandbox, crontab, "web1")).start();
+
+  container.run_until([&] { return !container.out().empty() || !sandbox.mail().empty(); });
+  CHECK_MESSAGE(container.out() == "the job has run\n", sandbox.mail());
+}
+
+TEST_CASE("container: a job that runs as another user cannot read the password") {
+  SKIP_UNLESS(is_privileged());
+  const Sandbox sandbox("root");
+  for (const std::string path : {"/proc/1/mem", "/etc/redlock-run.conf"}) {
+    const ProcessResult result =
+        default_container(
+            sandbox, {"setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", "cat", path})
+            .run();
+    CHECK_EXIT(result, exit_with(1));
+    CHECK(contains(result.err, path + ": Permission denied"));
+  }
+}
+
 /// Checks that `replica` fails if the migration does. Then runs three replicas concurrently.
 void migrate_with_replicas(Sandbox& sandbox, const Launch& replica) {
   sandbox.write("/srv/migrate", "#!/bin/sh\nexit 3\n", 0755);
@@ -202,6 +236,44 @@ TEST_CASE("Kubernetes: the job's redis-cli does not send the lock password to an
   }
   CHECK(other.get("jobs") == "2");
   CHECK(other.calls("auth") == 0);
+}
+
+TEST_CASE("Kubernetes: a background process keeps neither the container nor the lock") {
+  SKIP_UNLESS(is_privileged());
+  Sandbox sandbox(kGroupMember);
+  sandbox.remove("/etc/redlock-run.conf");
+  const std::map<std::string, std::string> manifests{
+      {"migrate", recipe("Kubernetes init container", "initContainers:")},
+      {"report", cron_job_manifest()}};
+
+  for (const auto& [job, manifest] : manifests) {
+    sandbox.write("/srv/" + job, "#!/bin/sh\necho $REDLOCK_NAME >> ran\ntail -f ran &\n", 0755);
+    CHECK_EXIT(pod_container(sandbox, manifest).run(), exit_with(0));
+    CHECK(!sandbox.server().exists("lock:" + job));
+  }
+  CHECK(sandbox.ran() == "migrate\nreport\n");
+}
+
+TEST_CASE("Kubernetes: an evicted script finishes its step with the advised --forward") {
+  SKIP_UNLESS(is_privileged());
+  Sandbox sandbox(kGroupMember);
+  sandbox.remove("/etc/redlock-run.conf");
+  sandbox.write(
+      "/srv/step",
+      "#!/bin/sh\ntouch started\nuntil [ -e evicted ]; do sleep 0.02; done\necho finished > ran\n",
+      0755);
+  sandbox.write("/srv/report",
+                "#!/bin/sh\ntrap 'touch evicted; wait; exit 3' TERM\n./step &\nwait\n", 0755);
+  const std::string advice =
+      replace_all(code_span(kRecipesPage, "Containers", "--forward"), " ", "=");
+  const std::string manifest =
+      replace_all(cron_job_manifest(), R"("-w")", '"' + advice + R"(", "-w")");
+
+  Run pod = pod_container(sandbox, manifest).start();
+  pod.run_until([&] { return sandbox.exists("/srv/started"); });
+  stop_container(pod);
+  CHECK_EXIT(pod.wait(), exit_with(3));
+  CHECK(sandbox.ran() == "finished\n");
 }
 
 TEST_CASE("Kubernetes: the CronJob's schedule and zone match, and the zone needs no tzdata") {

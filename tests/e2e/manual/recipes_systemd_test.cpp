@@ -431,6 +431,26 @@ TEST_CASE("existing timer: several Exec lines run for a user whose login shell i
   CHECK(sandbox.read("/srv/log") == "app: prepare\napp: cleanup --expired\napp: notify\n");
 }
 
+TEST_CASE("existing timer: a variable in the -c string gives the same arguments as before") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("systemctl", "systemd"));
+  const CleanupTimer timer;
+  const Sandbox& sandbox = timer.sandbox;
+  sandbox.write("/usr/local/bin/cleanup", "#!/bin/sh\nprintf '[%s]' \"$@\" > /srv/arguments\n",
+                0755);
+  const std::string advice = code_span(kConvertPage, "Units with several Exec lines", "\"$");
+  timer.add("EnvironmentFile=/srv/variables\n" +
+            replace_all(timer.blocks.several_commands, "--expired", advice + " a" + advice + "b"));
+  const SystemdHost host(sandbox);
+
+  for (const std::string value : {"ab$cd-x", R"({"keep": ["a  b", "*"]})", "`id` \\\\", ""}) {
+    sandbox.write("/srv/variables", "VAR='" + value + "'\n");
+    host.systemctl("start app-cleanup");
+    CHECK(sandbox.read("/srv/arguments") == "[" + value + "][a" + value + "b]");
+    CHECK_EXIT(sandbox.shell("redlock-run --yes --forget app-cleanup").run(), exit_with(0));
+  }
+}
+
 TEST_CASE("existing timer: a cleanup from ExecStopPost= runs once, however the job ends") {
   SKIP_UNLESS(is_privileged());
   SKIP_UNLESS(has_program("systemctl", "systemd"));
