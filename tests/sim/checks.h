@@ -82,6 +82,8 @@ class Checks {
   void on_job_start(const Host& host, std::uint64_t fence);
   /// Replaces on_job_start() for a job that --on-error run starts without the lock.
   void on_unlocked_start(const Host& host);
+  /// Replaces both if COMMAND is not executable.
+  void on_exec_failure(const Host& host);
   void on_job_end(const Host& host, core::CommandStatus status);
   void on_wakeup(const Host& host, std::uint64_t inputs, std::uint64_t effects);
   void on_request(const Host& host, std::size_t entry, const Message& message);
@@ -211,6 +213,7 @@ class Checks {
 
   std::array<Slot, kMaxSlots> slots_;
   Contest contest_;
+  TimePoint winner_failed_at_ = TimePoint::past();  ///< the last exec failure under the lock
   bool counter_lost_ = false;
   TimePoint idle_since_ = TimePoint::never();  ///< since when the lock is free despite waiters
 };

@@ -145,6 +145,10 @@ void Checks::leave_contest(const Host& host, const core::Verdict& verdict) {
   if (host.command().runs_unlocked) check_fallback(host);
 }
 
+void Checks::on_exec_failure(const Host& host) {
+  if (state_of(host).granted) winner_failed_at_ = world_.schedule.now();
+}
+
 /// Evaluated when the connect timeout expires, because the host may have given up too early.
 void Checks::check_missed_run(const Host& host) {
   const RunState& run = state_of(host);
@@ -154,12 +158,16 @@ void Checks::check_missed_run(const Host& host) {
   // A run that was granted the lock has failed to start its job in time.
   if (definite || run.granted || host.was_paused() || host.command().wait > Duration()) return;
   const TimePoint deadline = host.began() + world_.plan.timing.connect_timeout;
-  const auto check = [this, &host, deadline, jobs = world_.counts.jobs] {
+  const bool gave_up_early = world_.schedule.now() < deadline - kTimeToVote;
+  const auto check = [this, &host, deadline, gave_up_early, began = host.began(),
+                      jobs = world_.counts.jobs] {
     const auto reachable = std::ranges::count_if(host.links, [deadline](const auto& link) {
       return link->last_fault() <= deadline - kTimeToVote;
     });
     const bool quorum = static_cast<std::size_t>(reachable) >= core::quorum_of(host.links.size());
     if (!quorum || world_.counts.jobs > jobs) return;
+    // The exception "failed winner" in plan.h.
+    if (!gave_up_early && winner_failed_at_ >= began) return;
     violate(Check::missed_run, host_name(host.index) + " gives up although a quorum is reachable");
   };
   world_.schedule.at(std::max(deadline, world_.schedule.now()), check);

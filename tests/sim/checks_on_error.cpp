@@ -121,7 +121,10 @@ void Checks::check_fallback(const Host& host) {
   };
   const auto failed = static_cast<std::size_t>(std::ranges::count_if(host.links, has_failed));
   if (failed * 2 <= host.links.size()) return;
-  if (may_miss_fallback(host, host.links.size() - failed)) return;
+  if (may_miss_fallback(host, host.links.size() - failed)) {
+    ++world_.counts.excused_fallbacks;
+    return;
+  }
 
   if (++contest_.without_fallback == contest_.started)
     violate(Check::missed_fallback, "no contender starts the job, although a majority has failed");

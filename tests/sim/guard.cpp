@@ -47,6 +47,7 @@ void Guard::begin_job() {
     return;
   }
   if (!spec_.executable) {
+    world_.checks.on_exec_failure(host_);
     state_ = State::none;
     runner_gone_ ? host_.guard_ended() : host_.post(core::ExecFailed{ENOENT});
     return;

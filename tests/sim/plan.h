@@ -30,6 +30,10 @@
 //   replied, which looks like an outage. The job may start if the wait then ends before another
 //   attempt is complete, and a key that was reported meanwhile has expired.
 //
+// The check for a missed run requires a job to start, with one exception:
+// - Failed winner. While the run was trying, another one got the lock but could not execute its
+//   COMMAND. The run must still have kept trying into the last 3 s of its connect timeout.
+//
 // The check for a missed fallback requires one of the contenders for a free lock to start the job.
 // It assumes that all of them have --on-error run and begin well before --max-delay, and that the
 // remaining servers have their replicas. Otherwise runs that cannot start the job keep taking those

@@ -31,6 +31,7 @@ void add(Counts& sum, const Counts& counts) {
   sum.jobs += counts.jobs;
   sum.losses += counts.losses;
   sum.gave_up += counts.gave_up;
+  sum.excused_fallbacks += counts.excused_fallbacks;
   sum.already_done += counts.already_done;
   sum.exhausted += counts.exhausted;
   sum.paused += counts.paused;
@@ -63,11 +64,8 @@ bool passes(const Plan& plan, const Report& report) {
   return false;
 }
 
-void check_random_plans(Plan (*plan_of)(std::uint64_t), std::uint64_t default_count) {
-  const std::uint64_t one = from_environment("SIM_SEED", 0);
-  const std::uint64_t count = one != 0 ? 1 : from_environment("SIM_SEEDS", default_count);
-  const std::uint64_t first = one != 0 ? one : test::test_seed();
-  const bool readable = one != 0 || from_environment("SIM_TRACE", 0) != 0;
+void check_seeds(Plan (*plan_of)(std::uint64_t), std::uint64_t first, std::uint64_t count,
+                 bool readable = false) {
   MESSAGE("seeds " << first << " to " << first + count - 1 << "; SIM_SEED=N repeats one");
   Counts sum;
   const std::clock_t start = std::clock();
@@ -104,7 +102,18 @@ void check_random_plans(Plan (*plan_of)(std::uint64_t), std::uint64_t default_co
   }
   if (count >= 300 && plan_of == reporting_plan_from_seed) CHECK(sum.paused > 0);
   if (count >= 300 && plan_of == late_plan_from_seed) CHECK(sum.late > 0);
-  CHECK(sum.jobs > 0);
+
+  // Such a plan has only one round, so it has no job at all if the checks excuse a miss.
+  const bool is_excused = count == 1 && sample.starts_in_outage && sum.excused_fallbacks > 0;
+  if (!is_excused) CHECK(sum.jobs > 0);
+}
+
+void check_random_plans(Plan (*plan_of)(std::uint64_t), std::uint64_t default_count) {
+  const std::uint64_t one = from_environment("SIM_SEED", 0);
+  const std::uint64_t count = one != 0 ? 1 : from_environment("SIM_SEEDS", default_count);
+  const std::uint64_t first = one != 0 ? one : test::test_seed();
+  const bool readable = one != 0 || from_environment("SIM_TRACE", 0) != 0;
+  check_seeds(plan_of, first, count, readable);
 }
 
 TEST_CASE("random simulation runs satisfy all invariants and are deterministic") {
@@ -145,6 +154,14 @@ TEST_CASE("random simulation runs of a busy fleet with a failed minority start n
 
 TEST_CASE("random simulation runs that start together after a majority has failed run the job") {
   check_random_plans(failed_majority_plan_from_seed, test::full_or_quick(1500U, 100U));
+}
+
+TEST_CASE("a single seed passes without a job if its missed fallback is excused") {
+  check_seeds(failed_majority_plan_from_seed, 2777816245, 1);
+}
+
+TEST_CASE("a long split vote is not a missed run if its winner cannot execute COMMAND") {
+  check_seeds(failed_minority_plan_from_seed, 2621346065, 1);
 }
 
 TEST_CASE("a vote that is lost before distant servers reply does not hide a holder") {

@@ -47,6 +47,24 @@ expect b ends with 0
 )");
 }
 
+TEST_CASE("a winner that cannot execute COMMAND excuses only a contender that keeps trying") {
+  // The delay stands for a long split vote: b never wins, although the checks see no fault.
+  const std::string contender = R"(
+nodes 1   ttl 500ms   hosts 2
+0s     b's requests reach node 1 600ms late
+1s     b runs a job of 1s, without waiting
+expect b ends with no quorum
+expect 0 jobs
+)";
+  const std::string winner = " a runs a job of 1s, not executable\n";
+
+  CHECK_SCENARIO(contender + "1.01s" + winner);
+  CHECK(run_scenario(contender).starts_with("missed run"));
+  CHECK(run_scenario(contender + "0s" + winner).starts_with("missed run"));
+  CHECK(run_scenario(contender + "1.01s" + winner, {.gives_up_early = true})
+            .starts_with("missed run"));
+}
+
 TEST_CASE("a cancellation reaches a quorum even if a server that has the start is down") {
   CHECK_SCENARIO(R"(
 nodes 3   ttl 3s   hosts 2

@@ -26,6 +26,8 @@ struct Counts {
   std::uint64_t losses = 0;
   /// Runs that ended with "held", "paused" or "unavailable".
   std::uint64_t gave_up = 0;
+  /// Runs whose missed fallback is one of the exceptions in plan.h.
+  std::uint64_t excused_fallbacks = 0;
   std::uint64_t already_done = 0;
   std::uint64_t exhausted = 0;
   std::uint64_t late = 0;
