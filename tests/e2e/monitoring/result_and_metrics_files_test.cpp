@@ -346,8 +346,10 @@ TEST_CASE("a report file keeps its owner under a seccomp filter that allows fcho
 TEST_CASE("a report file keeps a group that is not mapped in the user namespace") {
   SKIP_UNLESS(is_root());
   const std::vector<std::string> private_users{"unshare", "--map-root-user"};
-  SKIP_UNLESS((Requirement{Launch({"true"}).under(private_users).run().termination == exit_with(0),
-                           "user namespaces"}));
+  // In a chroot, not even root can create a user namespace, so RR_NO_SKIP does not apply.
+  const bool works = Launch({"true"}).under(private_users).run().termination == exit_with(0);
+  SKIP_UNLESS(
+      (Requirement{.met = works, .description = "user namespaces", .may_always_skip = true}));
   RedisServer server;
   const TempDir dir;
   REQUIRE(::chown(dir.path().c_str(), 0, kCollector + 1) == 0);

@@ -191,9 +191,9 @@ TEST_CASE("as init, the runner reaps unrelated orphans and does not kill running
   CHECK_EXIT(run.wait(), exit_with(0));
 }
 
-/// The runner changes its directory after it has given up its descriptors.
+/// The runner changes to its root directory after it has given up its descriptors.
 void wait_until_detached(pid_t runner) {
-  REQUIRE(wait_until([runner] { return proc_link(runner, "cwd") == "/"; }));
+  REQUIRE(wait_until([runner] { return proc_link(runner, "cwd") == proc_link(runner, "root"); }));
 }
 
 ProcessResult read_environment(const Unprivileged& user, pid_t process) {
