@@ -227,7 +227,7 @@ TEST_CASE("as init, the runner's user can reach its standard descriptors and its
     CHECK(contains(variables, "APP_MODE=live"));
     CHECK(!contains(variables, "hunter2"));
 
-    CHECK(proc_link(runner, "fd/0") != "/dev/null");
+    CHECK(!proc_link(runner, "fd/0").ends_with("/dev/null"));
     const std::string script = "echo logged >> /proc/" + std::to_string(runner) + "/fd/1";
     CHECK_EXIT(user.launch({"sh", "-c", script}).run(), exit_with(0));
     ::kill(runner, SIGTERM);
@@ -250,8 +250,8 @@ TEST_CASE("below init, the runner is not dumpable, and gives up stdin and stdout
   wait_until_detached(runner);
 
   CHECK_EXIT(read_environment(user, runner), exit_with(1));
-  CHECK(proc_link(runner, "fd/0") == "/dev/null");
-  CHECK(proc_link(runner, "fd/1") == "/dev/null");
+  CHECK(proc_link(runner, "fd/0").ends_with("/dev/null"));
+  CHECK(proc_link(runner, "fd/1").ends_with("/dev/null"));
 }
 
 TEST_CASE("as init, the runner ignores the signals of a crash if another process sends them") {
