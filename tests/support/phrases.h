@@ -44,6 +44,9 @@ inline const std::string kWaitingUpTo = "waiting up to ";
 // report/command_logger.cpp and report/occurrence_text.cpp
 inline const std::string kTerminatedBy = "terminated by ";
 
+// report/command_text.cpp
+inline const std::string kHoldingUntilExit = "holding the lock until they exit";
+
 // report/holder_text.cpp
 inline const std::string kHeldBy = "held by ";
 inline const std::string kPausedBy = "paused by ";

@@ -5,6 +5,7 @@
 #include <filesystem>
 #include <string>
 
+#include "e2e/pid_namespace.h"
 #include "support/lock_run.h"
 #include "support/requirements.h"
 #include "support/temp_dir.h"
@@ -16,7 +17,7 @@ namespace {
 /// with a container engine. unshare raises that signal again, so its own limit must stay 0.
 ProcessResult run_with_core_files(Launch launch, const TempDir& dir) {
   return launch.under({"prlimit", "--core=unlimited"})
-      .under({"unshare", "--pid", "--fork", "--kill-child", "--mount-proc"})
+      .under(kAsInit)
       .under({"sh", "-c", "\"$@\"; exit $?", "sh"})
       .cwd(dir.path())
       .run();

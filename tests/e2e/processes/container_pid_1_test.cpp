@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "e2e/pid_namespace.h"
 #include "support/job_log.h"
 #include "support/lock_run.h"
 #include "support/notify_stub.h"
@@ -21,10 +22,7 @@
 namespace redlock::test {
 namespace {
 
-/// Runs a command as init of a new PID namespace, which is destroyed when unshare exits.
-const std::vector<std::string> kAsInit{"unshare", "--pid", "--fork", "--kill-child",
-                                       "--mount-proc"};
-/// The same, but with the /proc of the parent namespace.
+/// Like kAsInit, but with the /proc of the parent namespace.
 const std::vector<std::string> kWithForeignProc{"unshare", "--pid", "--fork", "--kill-child"};
 /// Runs a command as the child of a shell that is init.
 const std::vector<std::string> kBelowInit{"unshare",      "--pid",           "--fork",

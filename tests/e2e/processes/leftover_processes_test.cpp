@@ -9,6 +9,7 @@
 #include "support/document.h"
 #include "support/job_log.h"
 #include "support/lock_run.h"
+#include "support/phrases.h"
 #include "support/process.h"
 
 namespace redlock::test {
@@ -45,9 +46,10 @@ TEST_CASE("wait (default): the lock stays held, and the leftovers are listed aft
     Run run = job.start(options, {"orphan", "deaf"});
     CHECK(wait_until([&run] { return !run.err().empty(); }));
     CHECK(contains(run.err(), "COMMAND has ended, but processes that it started still run: pid "));
-    CHECK(contains(run.err(),
-                   "; holding the lock until they exit; use --leftover release -k 5s for a server "
-                   "that was started on purpose, or --leftover kill to stop them\n"));
+    CHECK(
+        contains(run.err(), "; " + phrase::kHoldingUntilExit +
+                                "; use --leftover release -k 5s for a server "
+                                "that was started on purpose, or --leftover kill to stop them\n"));
     for (const pid_t pid : job.pids()) CHECK(contains(run.err(), std::to_string(pid)));
     CHECK(holds_for(milliseconds(1'200), [&] { return job.server.exists(kJobKey); }));
     job.kill_all();
@@ -133,11 +135,11 @@ TEST_CASE("after TERM, the lock stays held for a child in another session, as wi
   Run run = redlock(server, {"job", "sh", "-c", work}).start();
   REQUIRE(wait_until([&] { return exists(dir.file("in")); }));
   run.signal(SIGTERM);
-  CHECK(wait_until([&run] { return contains(run.err(), "holding the lock until they exit"); }));
+  CHECK(wait_until([&run] { return contains(run.err(), phrase::kHoldingUntilExit); }));
   CHECK(contains(run.err(), "COMMAND has ended after a forwarded SIGTERM, but processes that it"));
-  CHECK(contains(run.err(),
-                 "; daemons that have left its session do not get that signal; holding the lock "
-                 "until they exit; use --leftover kill or -k to stop them\n"));
+  CHECK(contains(run.err(), "; daemons that have left its session do not get that signal; " +
+                                phrase::kHoldingUntilExit +
+                                "; use --leftover kill or -k to stop them\n"));
   CHECK(server.exists(kJobKey));
   touch(dir.file("go"));
   CHECK_EXIT(run.wait(), killed_by(SIGTERM));

@@ -56,7 +56,7 @@ TEST_CASE("Ctrl-C aborts the wait for leftover processes, and Ctrl-Z suspends it
   // A shell's background jobs ignore SIGINT.
   const std::string line = "$L sh -c '$P ignore 2,3 touch $D/in await $D/never & exit 3'";
   user.enter(line);
-  user.expect_output("holding the lock until they exit");
+  user.expect_output(phrase::kHoldingUntilExit);
   SUBCASE("Ctrl-C") {
     user.type(kCtrlC);
   }
