@@ -10,6 +10,7 @@
 #include "base/text.h"
 #include "core/timing_limits.h"
 #include "guard/environment.h"
+#include "guard/process.h"
 #include "os/procfs.h"
 #include "store/token.h"
 
@@ -21,7 +22,10 @@ std::optional<std::uint64_t> parse_variable(const char* text) {
 }
 
 /// Whether the run that set the lock variables is alive but not an ancestor: at(1), batch systems
-/// and CI agents copy the environment. False if that cannot be determined, as in a container.
+/// and CI agents copy the environment. False if that cannot be determined, as in another container.
+///
+/// PID 1 counts as an ancestor only through its guard. It also adopts orphans that are not part of
+/// its job, and after a container restart, this process can be the PID 1 that an old token names.
 bool is_unrelated_run(const store::Holder& outer) {
   const auto pid = static_cast<pid_t>(outer.pid);
   char name[16] = "";
@@ -32,6 +36,7 @@ bool is_unrelated_run(const store::Holder& outer) {
     if (ancestor == pid) return false;
     const os::ProcessStat stat = os::process_stat(ancestor);
     if (stat.state == 0) return false;
+    if (stat.parent == pid && os::has_name(ancestor, kProcessName)) return false;
     ancestor = stat.parent;
   }
   return true;
