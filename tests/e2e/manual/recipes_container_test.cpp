@@ -11,9 +11,11 @@
 
 #include "e2e/manual/cron_daemon.h"
 #include "e2e/manual/recipes_prefork.h"
+#include "e2e/pid_namespace.h"
 #include "e2e/recipes_zone.h"
 #include "support/document.h"
 #include "support/lock_run.h"
+#include "support/phrases.h"
 #include "support/process.h"
 #include "support/requirements.h"
 #include "support/sandbox.h"
@@ -23,7 +25,7 @@ namespace {
 
 /// Runs `launch` as PID 1 of a new PID namespace.
 Launch as_container(Launch launch) {
-  return launch.under({"unshare", "--pid", "--fork", "--kill-child", "--mount-proc"});
+  return launch.under(kAsInit);
 }
 
 /// Sends TERM to PID 1, as a container engine does.
@@ -154,6 +156,17 @@ Launch default_container(const Sandbox& sandbox, const std::vector<std::string>&
       .under(sandbox.command_prefix());
 }
 
+TEST_CASE("container: a nested run with the entry point's lock name joins its lease") {
+  SKIP_UNLESS(is_privileged());
+  Sandbox sandbox("root");
+  sandbox.install_stub("/srv/step");
+
+  CHECK_EXIT(default_container(sandbox, {"redlock-run", "-w", "inf", "consumer", "./step"}).run(),
+             exit_with(0));
+  CHECK(sandbox.ran() == "consumer: step\n");
+  CHECK(!sandbox.server().exists("lock:consumer"));
+}
+
 TEST_CASE("container: a cron job writes to the container's log through /proc/1/fd/1") {
   SKIP_UNLESS(is_privileged());
   SKIP_UNLESS(has_program("cron", "cron"));
@@ -163,6 +176,42 @@ TEST_CASE("container: a cron job writes to the container's log through /proc/1/f
 
   container.run_until([&] { return !container.out().empty() || !sandbox.mail().empty(); });
   CHECK_MESSAGE(container.out() == "the job has run\n", sandbox.mail());
+}
+
+/// Gives the configuration file the recipe's group ID, which belongs to an unrelated group in the
+/// image. The deleted files are the sandbox's read-only links, which usermod cannot open.
+constexpr const char* kImageWithoutGroup = R"(
+set -e
+chgrp 1001 /etc/redlock-run.conf
+sed -i '/^redlock:/d; /:1001:/d' /etc/group
+echo 'unrelated:*:1001:' >> /etc/group
+rm -f /etc/passwd- /etc/group- /etc/shadow /etc/gshadow /etc/subuid /etc/subgid
+)";
+
+TEST_CASE("container: a user's cron job needs the group in the image, despite --group-add") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("cron", "cron"));
+  const Sandbox sandbox(kGroupMember);
+  const auto build_image = [&sandbox](const std::string& step) {
+    CHECK_EXIT(Launch({"sh", "-c", step}).under(sandbox.command_prefix()).run(), exit_with(0));
+  };
+  build_image(kImageWithoutGroup);
+  sandbox.install_stub("/srv/backup");
+  const std::string crontab = "TZ=" + NightlyZones().first_night() + "\n" +
+                              with_path(conversion("Convert a crontab", " backup -c "));
+  const Launch container = as_container(Launch(cron_command(sandbox, crontab, "web1")))
+                               .under({"setpriv", "--groups=1001"})
+                               .under(sandbox.command_prefix());
+
+  SUBCASE("without the recipe") {
+    container.start().run_until([&] { return contains(sandbox.mail(), "Permission denied"); });
+    CHECK(sandbox.ran() == "");
+  }
+  SUBCASE("with the recipe") {
+    build_image(value_in(recipe("Cron in containers", "RUN "), "RUN "));
+    container.start().run_until([&] { return !sandbox.ran().empty() || !sandbox.mail().empty(); });
+    CHECK_MESSAGE(sandbox.ran() == "backup: backup\n", sandbox.mail());
+  }
 }
 
 TEST_CASE("container: a job that runs as another user cannot read the password") {
@@ -238,18 +287,41 @@ TEST_CASE("Kubernetes: the job's redis-cli does not send the lock password to an
   CHECK(other.calls("auth") == 0);
 }
 
+std::map<std::string, std::string> manifests_by_job() {
+  return {{"migrate", recipe("Kubernetes init container", "initContainers:")},
+          {"report", cron_job_manifest()}};
+}
+
 TEST_CASE("Kubernetes: a background process keeps neither the container nor the lock") {
   SKIP_UNLESS(is_privileged());
   Sandbox sandbox(kGroupMember);
   sandbox.remove("/etc/redlock-run.conf");
-  const std::map<std::string, std::string> manifests{
-      {"migrate", recipe("Kubernetes init container", "initContainers:")},
-      {"report", cron_job_manifest()}};
 
-  for (const auto& [job, manifest] : manifests) {
+  for (const auto& [job, manifest] : manifests_by_job()) {
     sandbox.write("/srv/" + job, "#!/bin/sh\necho $REDLOCK_NAME >> ran\ntail -f ran &\n", 0755);
     CHECK_EXIT(pod_container(sandbox, manifest).run(), exit_with(0));
     CHECK(!sandbox.server().exists("lock:" + job));
+  }
+  CHECK(sandbox.ran() == "migrate\nreport\n");
+}
+
+TEST_CASE("Kubernetes: without --leftover kill, a process substitution outlasts the script") {
+  SKIP_UNLESS(is_privileged());
+  Sandbox sandbox(kGroupMember);
+  sandbox.remove("/etc/redlock-run.conf");
+  sandbox.write("/srv/upload", "#!/bin/sh\nuntil [ -e go ]; do sleep 0.02; done\ncat >> ran\n",
+                0755);
+
+  for (const auto& [job, manifest] : manifests_by_job()) {
+    sandbox.write("/srv/" + job, "#!/bin/bash\necho $REDLOCK_NAME | tee >(./upload) > file\n",
+                  0755);
+    Run pod =
+        pod_container(sandbox, replace_all(manifest, R"(, "--leftover", "kill")", "")).start();
+    pod.run_until([&] { return contains(pod.err(), phrase::kHoldingUntilExit); });
+
+    sandbox.write("/srv/go", "");
+    CHECK_EXIT(pod.wait(), exit_with(0));
+    sandbox.remove("/srv/go");
   }
   CHECK(sandbox.ran() == "migrate\nreport\n");
 }

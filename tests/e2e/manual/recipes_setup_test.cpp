@@ -42,7 +42,7 @@ TEST_CASE("every recipe has a test") {
       // recipes_ci_test.cpp
       "GitHub Actions", "GitLab CI/CD", "A pool of machines",
       // recipes_container_test.cpp
-      "Container image", "Database migration", "Kubernetes init container",
+      "Container image", "Cron in containers", "Database migration", "Kubernetes init container",
       "Kubernetes CronJob in two clusters",
       // convert_other_wrappers_test.cpp
       "Other lock wrappers"};
