@@ -65,7 +65,9 @@ class Fleet {
   void forget() const {
     // A run exits when a quorum is free, and a reservation can outlive the last waiter.
     const Launch forget = redlock(options).args({"--forget", "--yes", "job"});
-    REQUIRE(wait_until([&forget] { return forget.run().termination == exit_with(0); }));
+    // Each script starts an interpreter, which makes --forget even slower than --check.
+    REQUIRE(
+        wait_until([&forget] { return forget.run(kComputeTimeout).termination == exit_with(0); }));
     CHECK(outcomes("job").empty());
   }
 
