@@ -151,11 +151,11 @@ inline std::vector<Intended> intended_since_110() {
   };
 }
 
-/// The differences that 1.4.13 announces.
-inline std::vector<Intended> intended_since_1412() {
+/// The differences that 1.4.14 announces.
+inline std::vector<Intended> intended_since_1413() {
   return {
       {k010,
-       k1412,
+       k1413,
        "the version and the help text describe this version",
        [](Comparison& c) {
          if (c.step.has_any({"--version", "--help"})) c.old.output = c.now.output;
@@ -726,7 +726,7 @@ inline std::vector<Intended> intended_since_010() {
 inline std::vector<Intended> intended_differences() {
   std::vector<Intended> all;
   for (const auto& part :
-       {intended_since_1412(), intended_since_130(), intended_since_120(), intended_since_110(),
+       {intended_since_1413(), intended_since_130(), intended_since_120(), intended_since_110(),
         intended_for_outages(), intended_for_pauses(), intended_since_100(), intended_since_010()})
     all.insert(all.end(), part.begin(), part.end());
   return all;

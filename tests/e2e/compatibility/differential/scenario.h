@@ -34,6 +34,7 @@ constexpr Version k149{static_cast<int>(k148) + 1};
 constexpr Version k1410{static_cast<int>(k149) + 1};
 constexpr Version k1411{static_cast<int>(k1410) + 1};
 constexpr Version k1412{static_cast<int>(k1411) + 1};
+constexpr Version k1413{static_cast<int>(k1412) + 1};
 
 /// How a setting is given: `--ttl 1m`, `--ttl=1m`, with a short name, as a variable or in a file.
 enum class Form { argument, joined, alias, variable, file };
