@@ -63,11 +63,18 @@ class Fleet {
     REQUIRE(wait_until([this] { return first().exists("{lock:job}:waiters"); }));
   }
   void forget() const {
+    // --forget sends a script for every archive in one batch, and each starts an interpreter. On a
+    // busy machine, that exceeds the default time limits of both the program and the test.
+    const Launch forget =
+        redlock(options).args({"--connect-timeout", "5m", "--forget", "--yes", "job"});
+    ProcessResult result;
+    const auto succeeds = [&] {
+      result = forget.run(kComputeTimeout);
+      return result.termination == exit_with(0);
+    };
+
     // A run exits when a quorum is free, and a reservation can outlive the last waiter.
-    const Launch forget = redlock(options).args({"--forget", "--yes", "job"});
-    // Each script starts an interpreter, which makes --forget even slower than --check.
-    REQUIRE(
-        wait_until([&forget] { return forget.run(kComputeTimeout).termination == exit_with(0); }));
+    REQUIRE_MESSAGE(wait_until(succeeds), result.err);
     CHECK(outcomes("job").empty());
   }
 
