@@ -36,8 +36,9 @@ class Connection {
   };
   using Listener = std::function<void(Events)>;
 
-  /// Starts to connect; returns the system error if that fails immediately. SIGPIPE must be blocked
-  /// or ignored. `tls` is nullptr for plain text.
+  /// Starts to connect; returns an error if that fails immediately, which is transient for a Unix
+  /// socket with a full listen queue. SIGPIPE must be blocked or ignored. `tls` is nullptr for
+  /// plain text.
   static Result<std::unique_ptr<Connection>> open(os::EventLoop& loop, const Address& address,
                                                   std::unique_ptr<TlsSession> tls,
                                                   Listener listener);

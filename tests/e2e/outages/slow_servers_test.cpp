@@ -1,11 +1,15 @@
 // The job runs although the servers are slow, restarting or distant when it starts.
 #include <doctest/doctest.h>
+#include <sys/socket.h>
+#include <sys/un.h>
 
 #include <atomic>
+#include <cerrno>
 #include <deque>
 #include <string>
 #include <vector>
 
+#include "base/unique_fd.h"
 #include "support/gateway.h"
 #include "support/job_log.h"
 #include "support/lock_run.h"
@@ -119,6 +123,56 @@ TEST_CASE("a refused connection is retried") {
   run.run_until([&] { return contains(run.err(), "connection refused"); });
   server.restart();
   CHECK_EXIT(run.wait(), exit_with(0));
+}
+
+/// Connects to the Unix socket of a paused server until its listen queue is full. A connection
+/// stays in that queue after it is closed.
+void fill_listen_queue(const RedisServer& server) {
+  sockaddr_un address{};
+  address.sun_family = AF_UNIX;
+  const std::string path = replace_all(server.socket_url(), "unix://", "");
+  path.copy(address.sun_path, sizeof address.sun_path - 1);
+
+  REQUIRE(wait_until([&address] {
+    const UniqueFd client(::socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0));
+    return ::connect(client.get(), reinterpret_cast<sockaddr*>(&address), sizeof address) != 0 &&
+           errno == EAGAIN;
+  }));
+}
+
+TEST_CASE("a Unix socket with a full listen queue is waited for, also with --on-error run") {
+  RedisServer server({.arguments = {"--tcp-backlog", "8"}});
+  const auto launch = [&server](const std::string& on_error, const std::string& option) {
+    return redlock({"-r", server.socket_url(), option, "--on-error", on_error, on_error, "-c",
+                    "echo ${REDLOCK_TOKEN:+locked}"});
+  };
+  server.pause();
+  fill_listen_queue(server);
+
+  // The stall outlasts the second for which a refused connection is retried.
+  std::vector<Run> runs;
+  for (const char* on_error : {"fail", "run"}) {
+    Run& run = runs.emplace_back(launch(on_error, "-vv").start());
+    run.run_until([&run] { return !run.err().empty(); });
+  }
+  sleep_for(milliseconds(2'000));
+
+  const ProcessResult limited = launch("fail", "--connect-timeout=500ms").run();
+  CHECK_EXIT(limited, exit_with(69));
+  CHECK_MESSAGE(contains(limited.err, "the listen queue is full"), limited.err);
+
+  server.resume();
+  for (Run& run : runs) {
+    CHECK_EXIT(run.wait(), exit_with(0));
+    CHECK(run.out() == "locked\n");
+  }
+}
+
+TEST_CASE("a missing Unix socket is not waited for until the connect timeout") {
+  const TempDir dir;
+  const ProcessResult result = redlock({"-r", "unix://" + dir.file("none"), "job", "true"}).run();
+  CHECK_EXIT(result, exit_with(69));
+  CHECK(result.elapsed < milliseconds(10'000));
 }
 
 TEST_CASE("after a lost reply the job runs, and leaves neither a lock nor an open record") {
