@@ -148,5 +148,30 @@ TEST_CASE("scripts/deps/servers omits the servers of a release that the mirror l
   CHECK(script.run().err == "");
 }
 
+TEST_CASE(
+    "scripts/deps/released selects the first of each format and minor version, and the last") {
+  const TempDir dir;
+  std::filesystem::copy(RR_SOURCE_DIR "/scripts", dir.file("scripts"),
+                        std::filesystem::copy_options::recursive);
+  std::filesystem::create_directories(dir.file("tests/e2e/compatibility"));
+  Launch script({dir.file("scripts/deps/released"), "--list"});
+  const auto selected = [&](const std::string& releases) {
+    dir.write("tests/e2e/compatibility/releases.txt", releases);
+    std::string names;
+    for (const std::string& line : lines_of(script.run().out))
+      names += line.substr(0, line.find(' ') + 1);
+    return names;
+  };
+  const std::string releases =
+      "# name, commit, format\n"
+      "1.1.0 a 1\n1.1.1 b 1\n1.1.2 c 2\n1.1.3 d 2\n1.10.0 e 2\n1.10.1 f 2\n1.10.2 g 2\n";
+
+  CHECK(selected(releases) == "1.1.0 1.1.2 1.10.0 1.10.2 ");
+  CHECK(selected(releases + "2.10.0 h 2\n") == "1.1.0 1.1.2 1.10.0 2.10.0 ");
+
+  script.env("RR_ALL_RELEASES", "1");
+  CHECK(selected(releases) == "1.1.0 1.1.1 1.1.2 1.1.3 1.10.0 1.10.1 1.10.2 ");
+}
+
 }  // namespace
 }  // namespace redlock::test

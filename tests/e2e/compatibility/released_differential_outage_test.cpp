@@ -45,7 +45,7 @@ TEST_CASE("runs with an outage end as in the released versions, except as intend
     std::vector<Scenario> scenarios;
     scenarios.reserve(open.size());
     for (const OutageCase& each : open) scenarios.push_back(each.scenario);
-    const std::vector<Results> results = execute_outages(scenarios, versions_since(k110));
+    const std::vector<Results> results = execute_outages(scenarios, versions_since("1.1.0"_v));
     for (std::size_t i = 0; i < open.size(); ++i) {
       open[i].fault = open[i].entry == nullptr ? verdict.unintended(scenarios[i], results[i])
                                                : verdict.example_fault(*open[i].entry, results[i]);

@@ -18,7 +18,7 @@ namespace {
 class Fixture {
  public:
   Fixture() {
-    for (const Version version : versions_since(k010)) hosts_.emplace_back(version);
+    for (const Version version : versions_since("0.1.0"_v)) hosts_.emplace_back(version);
   }
 
   /// Reports what `find_fault` returns for the results of `scenario` in every execution.
@@ -67,14 +67,24 @@ TEST_CASE("generated command lines have the same results as in each released ver
   }
 }
 
+TEST_CASE("--version and --help end as in each released version") {
+  SKIP_UNLESS(has_released());
+  const Scenario scenario{.oldest = "1.0.0"_v, .steps = {{{{"--version"}}}, {{{"--help"}}}}};
+  Fixture().check(scenario,
+                  [&](const Results& results) { return Verdict().unintended(scenario, results); });
+}
+
 TEST_CASE("each intended difference from a released version exists") {
   SKIP_UNLESS(has_released());
   Fixture fixture;
   const Verdict verdict;
   for (const Intended& entry : verdict.intended()) {
-    // released_differential_outage_test.cpp checks these.
-    if (entry.example.outage) continue;
     INFO(std::string(entry.reason));
+    const Requirement comparable = has_release_between(entry.first, entry.last);
+    if (!comparable.met) report_skip(comparable);
+    // released_differential_outage_test.cpp checks those with an outage.
+    if (!comparable.met || entry.example.outage) continue;
+
     REQUIRE(entry.example.oldest <= entry.last);
     fixture.check(entry.example,
                   [&](const Results& results) { return verdict.example_fault(entry, results); });

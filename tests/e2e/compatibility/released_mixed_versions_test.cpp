@@ -37,10 +37,10 @@ Launch job(Version version, const Quorum& quorum, const ReleasedArgs& options,
 TEST_CASE("different versions exclude each other and identify the holder") {
   SKIP_UNLESS(has_released());
   for (const std::size_t servers : {1U, 3U}) {
-    for (const auto& pair : pairs_since(Version::format1)) {
+    for (const auto& pair : pairs_since("0.1.0"_v)) {
       const Version version = pair.first;
       CAPTURE(servers);
-      CAPTURE(static_cast<int>(version));
+      CAPTURE(name_of(version));
       Quorum quorum(servers);
       const TempDir dir;
       Run holder =
@@ -58,7 +58,7 @@ TEST_CASE("different versions exclude each other and identify the holder") {
 
 TEST_CASE("released versions identify a holder with a note, and honour the pause of a free lock") {
   SKIP_UNLESS(has_released());
-  for (const Version version : {Version::format1, Version::format2}) {
+  for (const Version version : {"0.1.0"_v, "0.1.0b"_v}) {
     const Quorum quorum(1);
     const OnceJob current(quorum.arguments());
     Run holder = current.hold({"--note", "https://ci:8080/" + std::string(300, 'x')});
@@ -82,37 +82,36 @@ TEST_CASE("released versions honour the pause of a glob, and 1.0.0 can show and 
   const auto manage = [&quorum](Version version, const ReleasedArgs& args) {
     return Launch({program_of(version)}).args(quorum.arguments()).args(args).run();
   };
-  CHECK_EXIT(job(Version::format3, quorum, {}, {}).run(), exit_with(0));
-  CHECK_EXIT(manage(Version::format3, {"--pause", "1h", "--note", "disk", "job"}), exit_with(0));
+  CHECK_EXIT(job("1.0.0"_v, quorum, {}, {}).run(), exit_with(0));
+  CHECK_EXIT(manage("1.0.0"_v, {"--pause", "1h", "--note", "disk", "job"}), exit_with(0));
   const ReleasedArgs freeze{"--pause", "2h", "--note", "deploy", "j*"};
-  CHECK_EXIT(manage(Version::current, freeze), exit_with(0));
-  for (const Version version : {Version::format1, Version::format2, Version::format3})
+  CHECK_EXIT(manage(kThisVersion, freeze), exit_with(0));
+  for (const Version version : {"0.1.0"_v, "0.1.0b"_v, "1.0.0"_v})
     CHECK_EXIT(job(version, quorum, {}, {}).run(), exit_with(75));
-  CHECK(contains(job(Version::format3, quorum, {"--slots", "2"}, {}).run().err, "note: deploy\n"));
-  CHECK(contains(manage(Version::format3, {"--status", "job"}).out, " left); note: deploy\n"));
-  CHECK_EXIT(manage(Version::current, {"--resume", "j*"}), exit_with(0));
-  CHECK(contains(manage(Version::format3, {"--status", "job"}).out, " left); note: disk\n"));
-  CHECK_EXIT(manage(Version::current, freeze), exit_with(0));
-  CHECK(manage(Version::format3, {"--resume", "job"}).out == "job: resumed\n");
-  CHECK_EXIT(job(Version::format1, quorum, {}, {}).run(), exit_with(0));
+  CHECK(contains(job("1.0.0"_v, quorum, {"--slots", "2"}, {}).run().err, "note: deploy\n"));
+  CHECK(contains(manage("1.0.0"_v, {"--status", "job"}).out, " left); note: deploy\n"));
+  CHECK_EXIT(manage(kThisVersion, {"--resume", "j*"}), exit_with(0));
+  CHECK(contains(manage("1.0.0"_v, {"--status", "job"}).out, " left); note: disk\n"));
+  CHECK_EXIT(manage(kThisVersion, freeze), exit_with(0));
+  CHECK(manage("1.0.0"_v, {"--resume", "job"}).out == "job: resumed\n");
+  CHECK_EXIT(job("0.1.0"_v, quorum, {}, {}).run(), exit_with(0));
 
   // Version 1.0.0 takes a glob as a name.
   for (const char* const glob : {"*", "x*"})
-    CHECK_EXIT(manage(Version::format3, {"--pause", "1h", glob}), exit_with(0));
-  CHECK_EXIT(manage(Version::current, {"--pause", "1h", "x*"}), exit_with(1));
-  CHECK(manage(Version::current, {"--resume", "x*"}).out == "x*: resumed\n");
-  CHECK(manage(Version::current, {"--pause", "1h", "*"})
-            .out.starts_with("job: " + phrase::kPausedBy));
-  CHECK(manage(Version::current, {"--resume", "*"}).out == "*: resumed\njob: resumed\n");
-  CHECK(manage(Version::format3, {"--list"}).out == "");
+    CHECK_EXIT(manage("1.0.0"_v, {"--pause", "1h", glob}), exit_with(0));
+  CHECK_EXIT(manage(kThisVersion, {"--pause", "1h", "x*"}), exit_with(1));
+  CHECK(manage(kThisVersion, {"--resume", "x*"}).out == "x*: resumed\n");
+  CHECK(manage(kThisVersion, {"--pause", "1h", "*"}).out.starts_with("job: " + phrase::kPausedBy));
+  CHECK(manage(kThisVersion, {"--resume", "*"}).out == "*: resumed\njob: resumed\n");
+  CHECK(manage("1.0.0"_v, {"--list"}).out == "");
 }
 
 TEST_CASE("a job of a released version can be forgotten, and reappears when it runs again") {
   SKIP_UNLESS(has_released());
-  for (const Version version : {Version::format1, Version::format2}) {
+  for (const Version version : {"0.1.0"_v, "0.1.0b"_v}) {
     const Quorum quorum(1);
     const auto check_listed = [&](bool listed) {
-      for (const Version reader : {Version::format2, Version::format3, Version::current}) {
+      for (const Version reader : {"0.1.0b"_v, "1.0.0"_v, kThisVersion}) {
         const ProcessResult result =
             Launch({program_of(reader), "--history"}).args(quorum.arguments()).run();
         CHECK(contains(result.out, "job") == listed);
@@ -129,9 +128,9 @@ TEST_CASE("a job of a released version can be forgotten, and reappears when it r
 
 TEST_CASE("waiters of different versions share one wait queue and run in arrival order") {
   SKIP_UNLESS(has_released());
-  for (const auto& pair : pairs_since(Version::format1)) {
+  for (const auto& pair : pairs_since("0.1.0"_v)) {
     const Version first = pair.first;
-    CAPTURE(static_cast<int>(first));
+    CAPTURE(name_of(first));
     Quorum quorum(1);
     const TempDir dir;
     const std::string log = dir.file("log");
@@ -166,7 +165,7 @@ TEST_CASE("the last release and this version fill one pool of slots, and never e
 
   std::vector<Run> runs;
   for (std::size_t i = 0; i < kRuns; ++i) {
-    const Version version = i % 2 == 0 ? releases_since(Version::format1).back() : Version::current;
+    const Version version = i % 2 == 0 ? releases_since("0.1.0"_v).back() : kThisVersion;
     const std::string name = std::to_string(i);
     runs.push_back(job(version, quorum, {"--slots", std::to_string(kSlots), "-w", "2m"},
                        {"enter", log, name, "await", dir.file("go"), "beat", log, name, "20",
@@ -191,8 +190,8 @@ TEST_CASE("mixed versions run a --once-per job once in each of 60 periods, as --
     std::vector<Run> hosts;
     for (int host = 0; host < 4; ++host) {
       // Either version is the first to start in half of the minutes.
-      const Version version = (host + minute) % 2 == 0 ? Version::format1 : Version::current;
-      const std::string name = version == Version::format1 ? "released" : "current";
+      const Version version = (host + minute) % 2 == 0 ? "0.1.0"_v : kThisVersion;
+      const std::string name = version == "0.1.0"_v ? "released" : "current";
       hosts.push_back(job(version, quorum, {"--once-per", "1m"}, {"enter", log, name}).start());
     }
     std::size_t ran = 0;
@@ -225,18 +224,18 @@ TEST_CASE("mixed versions run a --once-per job once in each of 60 periods, as --
 TEST_CASE("a format 1 run is listed as not recorded, and --within raises no false alarm") {
   SKIP_UNLESS(has_released());
   Quorum quorum(1);
-  CHECK_EXIT(job(Version::current, quorum, {}, {"exit", "3"}).run(), exit_with(3));
-  CHECK_EXIT(job(Version::format1, quorum, {}, {}).run(), exit_with(0));
+  CHECK_EXIT(job(kThisVersion, quorum, {}, {"exit", "3"}).run(), exit_with(3));
+  CHECK_EXIT(job("0.1.0"_v, quorum, {}, {}).run(), exit_with(0));
   const ProcessResult shown = redlock(quorum, {"--history", "job"}).run();
   CHECK_MESSAGE(contains(shown.out, "  not recorded\n"), shown.out);
   CHECK(contains(shown.out, "  " + phrase::kExitStatus + "3\n"));
   CHECK_EXIT(redlock(quorum, {"--history", "job", "--within", "1h"}).run(), exit_with(69));
-  CHECK_EXIT(job(Version::current, quorum, {}, {}).run(), exit_with(0));
+  CHECK_EXIT(job(kThisVersion, quorum, {}, {}).run(), exit_with(0));
   CHECK_EXIT(redlock(quorum, {"--history", "job", "--within", "1h"}).run(), exit_with(0));
 
   Quorum other(3);
-  CHECK_EXIT(job(Version::current, other, {"--slots", "2"}, {"exit", "3"}).run(), exit_with(3));
-  CHECK_EXIT(job(Version::format1, other, {"--slots", "2"}, {}).run(), exit_with(0));
+  CHECK_EXIT(job(kThisVersion, other, {"--slots", "2"}, {"exit", "3"}).run(), exit_with(3));
+  CHECK_EXIT(job("0.1.0"_v, other, {"--slots", "2"}, {}).run(), exit_with(0));
   CHECK_EXIT(redlock(other, {"--slots", "2", "--history", "job", "--within", "1h"}).run(),
              exit_with(69));
 }
@@ -247,18 +246,18 @@ TEST_CASE("versions share one history, which stays readable after the database i
   const auto history = [&](Version version) {
     return Launch({program_of(version), "--history", "job"}).args(quorum.arguments()).run().out;
   };
-  CHECK_EXIT(job(Version::format2, quorum, {}, {"exit", "3"}).run(), exit_with(3));
-  CHECK_EXIT(job(Version::current, quorum, {}, {"exit", "4"}).run(), exit_with(4));
-  for (const Version version : {Version::format2, Version::current}) {
+  CHECK_EXIT(job("0.1.0b"_v, quorum, {}, {"exit", "3"}).run(), exit_with(3));
+  CHECK_EXIT(job(kThisVersion, quorum, {}, {"exit", "4"}).run(), exit_with(4));
+  for (const Version version : {"0.1.0b"_v, kThisVersion}) {
     for (const char* end : {"status 3", "status 4"}) CHECK(contains(history(version), end));
   }
   const Gateway sharded(quorum[0].port(), Gateway::use_last_hash_tag);
   quorum.set_url(0, sharded.url());
-  CHECK_EXIT(job(Version::current, quorum, {}, {"exit", "5"}).run(), exit_with(5));
+  CHECK_EXIT(job(kThisVersion, quorum, {}, {"exit", "5"}).run(), exit_with(5));
   for (const char* end : {"status 3", "status 4", "status 5"}) {
-    CHECK(contains(history(Version::current), end));
+    CHECK(contains(history(kThisVersion), end));
   }
-  for (const Version version : {Version::format1, Version::format2}) {
+  for (const Version version : {"0.1.0"_v, "0.1.0b"_v}) {
     CHECK(Launch({program_of(version), "-r", sharded.url(), "--list", "--json"}).run().out ==
           "[]\n");
   }
@@ -266,11 +265,11 @@ TEST_CASE("versions share one history, which stays readable after the database i
 
 TEST_CASE("released versions respect a --min-hold whose holder was killed, and run after it") {
   SKIP_UNLESS(has_released());
-  for (const Version version : {Version::format1, Version::format2}) {
+  for (const Version version : {"0.1.0"_v, "0.1.0b"_v}) {
     Quorum quorum(3);
     const TempDir dir;
     const Stopwatch watch;
-    Run holder = job(Version::current, quorum, {"--ttl", "2s", "--min-hold", "5s"},
+    Run holder = job(kThisVersion, quorum, {"--ttl", "2s", "--min-hold", "5s"},
                      {"touch", dir.file("in"), "await", dir.file("go")})
                      .start();
     holder.run_until([&] { return exists(dir.file("in")); });
@@ -288,14 +287,14 @@ TEST_CASE("metrics have the same help texts as in the released version") {
     CHECK_EXIT(job(version, quorum, {"--metrics-file", dir.file("m")}, {}).run(), exit_with(0));
     return Launch({"grep", "^# HELP", dir.file("m")}).run().out;
   };
-  const std::string released = help_texts(Version::format2);
+  const std::string released = help_texts("0.1.0b"_v);
   REQUIRE(contains(released, "redlock_run_runs_total"));
-  CHECK(contains(help_texts(Version::current), released));
+  CHECK(contains(help_texts(kThisVersion), released));
 }
 
 TEST_CASE("released versions share a queue with occurrences, and do not list their records") {
   SKIP_UNLESS(has_released());
-  for (const Version old : {Version::format1, Version::format2}) {
+  for (const Version old : {"0.1.0"_v, "0.1.0b"_v}) {
     Quorum quorum(1);
     const OnceJob once(quorum.arguments());
     Run holder = once.hold({"--once-for", "x"});
@@ -307,10 +306,10 @@ TEST_CASE("released versions share a queue with occurrences, and do not list the
     // The documented command line for a mixed fleet.
     CHECK_EXIT(once.launch({"--once-for", "y", "--once-per", "1h"}).run(), exit_with(0));
     CHECK_REFUSED(job(old, quorum, {"--once-per", "1h"}, {}).run());
-    const std::string listing = Launch({program_of(old), "-r", quorum[0].url(),
-                                        old == Version::format1 ? "--list" : "--history"})
-                                    .run()
-                                    .out;
+    const std::string listing =
+        Launch({program_of(old), "-r", quorum[0].url(), old == "0.1.0"_v ? "--list" : "--history"})
+            .run()
+            .out;
     CHECK(contains(listing, "job"));
     CHECK_FALSE(contains(listing, "once{"));
   }
@@ -324,9 +323,9 @@ ProcessResult run_version(Version version, const Quorum& quorum, const ReleasedA
 TEST_CASE("versions since 1.0.0 share successes and attempts in both directions") {
   SKIP_UNLESS(has_released());
   for (const std::size_t servers : {1U, 3U}) {
-    for (const auto& [first, second] : pairs_since(Version::format3)) {
+    for (const auto& [first, second] : pairs_since("1.0.0"_v)) {
       CAPTURE(servers);
-      CAPTURE(static_cast<int>(first));
+      CAPTURE(name_of(first));
       const Quorum quorum(servers);
       const auto attempt = [&quorum](Version version, const char* limit, const char* command) {
         return run_version(version, quorum,
@@ -349,9 +348,9 @@ TEST_CASE("versions since 1.0.0 share successes and attempts in both directions"
 TEST_CASE("version 1.0.0 runs a forgotten occurrence again, whichever version has started it") {
   SKIP_UNLESS(has_released());
   for (const std::size_t servers : {1U, 3U}) {
-    for (const Version first : versions_since(Version::format3)) {
+    for (const Version first : versions_since("1.0.0"_v)) {
       CAPTURE(servers);
-      CAPTURE(static_cast<int>(first));
+      CAPTURE(name_of(first));
       const Quorum quorum(servers);
       const auto attempt = [&quorum](Version version, const char* command) {
         return run_version(version, quorum, {"--schedule", "0 0 29 2 *", "job", command});
@@ -363,16 +362,16 @@ TEST_CASE("version 1.0.0 runs a forgotten occurrence again, whichever version ha
       };
       CHECK_EXIT(attempt(first, "true"), exit_with(0));
       // It must not mistake this for a request to forget the whole job.
-      CHECK(forget(Version::format3) == exit_with(64));
-      REQUIRE(wait_until([&] { return forget(Version::current) == exit_with(0); }));
-      CHECK_EXIT(run_version(Version::format3, quorum, {"--history", "job", "--within", "1h"}),
+      CHECK(forget("1.0.0"_v) == exit_with(64));
+      REQUIRE(wait_until([&] { return forget(kThisVersion) == exit_with(0); }));
+      CHECK_EXIT(run_version("1.0.0"_v, quorum, {"--history", "job", "--within", "1h"}),
                  exit_with(0));
-      CHECK_EXIT(attempt(Version::format3, "false"), exit_with(1));
+      CHECK_EXIT(attempt("1.0.0"_v, "false"), exit_with(1));
       // The archive does not have the start of version 1.0.0.
-      CHECK_SAFETY(contains(attempt(Version::current, "true").err, "attempt 1 started on "));
-      REQUIRE(wait_until([&] { return forget(Version::current) == exit_with(0); }));
-      CHECK_EXIT(attempt(Version::current, "true"), exit_with(0));
-      CHECK_SAFETY(contains(attempt(Version::format3, "false").err, "already done"));
+      CHECK_SAFETY(contains(attempt(kThisVersion, "true").err, "attempt 1 started on "));
+      REQUIRE(wait_until([&] { return forget(kThisVersion) == exit_with(0); }));
+      CHECK_EXIT(attempt(kThisVersion, "true"), exit_with(0));
+      CHECK_SAFETY(contains(attempt("1.0.0"_v, "false").err, "already done"));
     }
   }
 }
@@ -388,11 +387,11 @@ TEST_CASE("the IDs of version 1.0.0 stay done after an upgrade, and it cannot ev
                             wording_of(version, phrase::kAlreadyDone, "already done")) == is_done);
     }
   };
-  loop(Version::format3, "old", 64, false);
-  loop(Version::current, "new", 140, false);
-  loop(Version::current, "old", 64, true);
-  loop(Version::format3, "later", 64, false);
-  loop(Version::current, "new", 140, true);
+  loop("1.0.0"_v, "old", 64, false);
+  loop(kThisVersion, "new", 140, false);
+  loop(kThisVersion, "old", 64, true);
+  loop("1.0.0"_v, "later", 64, false);
+  loop(kThisVersion, "new", 140, true);
 }
 
 TEST_CASE("released versions read a job with archives, notices and a forwarded signal") {
@@ -407,7 +406,7 @@ TEST_CASE("released versions read a job with archives, notices and a forwarded s
   CHECK(contains(once.run("dropped").err, phrase::kWasSkipped));
   holder.signal(SIGTERM);
   CHECK_EXIT(holder.wait(), exit_with(0));
-  for (const Version old : releases_since(Version::format2)) {
+  for (const Version old : releases_since("0.1.0b"_v)) {
     for (const char* const prefix : {"lock:", ""}) {
       const ProcessResult listing = run_version(old, quorum, {"--history", "--prefix", prefix});
       CHECK_EXIT(listing, exit_with(0));
@@ -417,17 +416,17 @@ TEST_CASE("released versions read a job with archives, notices and a forwarded s
     CHECK(contains(run_version(old, quorum, {"--history", "job", "--json"}).out,
                    R"("outcome":"success","exit_status":0)"));
   }
-  CHECK(contains(run_version(Version::format3, quorum, {"--status", "job"}).out, "'x': done"));
-  CHECK_EXIT(run_version(Version::format3, quorum, {"--once-for", "dropped", "job", "false"}),
+  CHECK(contains(run_version("1.0.0"_v, quorum, {"--status", "job"}).out, "'x': done"));
+  CHECK_EXIT(run_version("1.0.0"_v, quorum, {"--once-for", "dropped", "job", "false"}),
              exit_with(1));
   CHECK(contains(once.manage({"--history"}).out, "skipped: lock held by"));
 }
 
 TEST_CASE("a --break is reported whichever version holds the lock or breaks it") {
   SKIP_UNLESS(has_released());
-  for (const auto& pair : {std::pair(Version::format3, Version::current),
-                           std::pair(Version::current, Version::format3)}) {
-    CAPTURE(static_cast<int>(pair.first));
+  for (const auto& pair :
+       {std::pair("1.0.0"_v, kThisVersion), std::pair(kThisVersion, "1.0.0"_v)}) {
+    CAPTURE(name_of(pair.first));
     const Quorum quorum(1);
     const TempDir dir;
     const auto inspect = [&quorum](Version version, const ReleasedArgs& args) {
@@ -441,8 +440,8 @@ TEST_CASE("a --break is reported whichever version holds the lock or breaks it")
     const ProcessResult result = holder.wait();
     CHECK_EXIT(result, exit_with(122));
     CHECK(result.err.ends_with("the lock was " + phrase::kRemovedWithBreak + "\n") ==
-          (pair.first == Version::current));
-    CHECK(contains(inspect(Version::current, {"--history", "job"}).out,
+          (pair.first == kThisVersion));
+    CHECK(contains(inspect(kThisVersion, {"--history", "job"}).out,
                    "stopped: lock " + phrase::kRemovedWithBreak + "\n"));
   }
 }
@@ -455,7 +454,7 @@ TEST_CASE("1.0.0 reads the host and the result of a run whose entry names a --br
                  .run(),
              exit_with(3));
   const ProcessResult result =
-      Launch({program_of(Version::format3), "-r", server.url(), "--history", "job"}).run();
+      Launch({program_of("1.0.0"_v), "-r", server.url(), "--history", "job"}).run();
   CHECK_MESSAGE(contains(result.out, "exit status 3, after the lock was lost"), result.out);
   CHECK(!contains(result.out, "break"));
 }
@@ -465,7 +464,7 @@ TEST_CASE("a job is monitored although 1.0.0 starts and pauses it") {
   RedisServer server;
   VirtualTime time(server);
   const auto old = [&time](const ReleasedArgs& args) {
-    return time.launch(args, program_of(Version::format3)).run();
+    return time.launch(args, program_of("1.0.0"_v)).run();
   };
   const ReleasedArgs line{"-q", "--schedule", "30 2 * * *", "job", "true"};
   CHECK_EXIT(old(line), exit_with(0));
@@ -498,7 +497,7 @@ TEST_CASE(
   RedisServer server;
   VirtualTime time(server);
   const auto old = [&time](const ReleasedArgs& args) {
-    return time.launch(args, program_of(Version::format4)).run();
+    return time.launch(args, program_of("1.1.0"_v)).run();
   };
   CHECK_EXIT(old({"--schedule", "30 2 * * *", "job", "true"}), exit_with(0));
   for (int id = 0; id < 70; ++id)
@@ -519,7 +518,7 @@ TEST_CASE(
 
 TEST_CASE("released versions share a job with a timer, and ignore its repeated starts") {
   SKIP_UNLESS(has_released());
-  for (const Version version : {Version::format3, Version::format4}) {
+  for (const Version version : {"1.0.0"_v, "1.1.0"_v}) {
     RedisServer server;
     VirtualTime time(server);
     const auto old = [&](const ReleasedArgs& args) {
@@ -538,7 +537,7 @@ TEST_CASE("released versions share a job with a timer, and ignore its repeated s
     const ProcessResult history = old({"--history", "job"});
     CHECK_EXIT(history, exit_with(0));
     CHECK_FALSE(contains(history.out, "alternate"));
-    if (version == Version::format3) continue;
+    if (version == "1.0.0"_v) continue;
     CHECK_EXIT(old({"--history", "--overdue", "15m"}), exit_with(0));
     time.advance_to(2 * VirtualTime::kDay + VirtualTime::kHour);
     CHECK_EXIT(old({"--history", "--overdue", "15m"}), exit_with(1));
@@ -547,8 +546,8 @@ TEST_CASE("released versions share a job with a timer, and ignore its repeated s
 
 TEST_CASE("versions since 1.2.0 share and monitor the occurrences of a calendar expression") {
   SKIP_UNLESS(has_released());
-  for (const auto& [first, second] : pairs_since(Version::format4_extended)) {
-    CAPTURE(static_cast<int>(first));
+  for (const auto& [first, second] : pairs_since("1.2.0"_v)) {
+    CAPTURE(name_of(first));
     RedisServer server;
     VirtualTime time(server);
     const ReleasedArgs timer{"-q", "--schedule", "Mon..Fri 02:30", "job", "echo", "ran"};
@@ -569,19 +568,18 @@ TEST_CASE("1.1.0 knows the next time of a calendar expression that it cannot rea
   VirtualTime time(server);
   CHECK_EXIT(time.run({"--schedule", "Sat *-*-8..14 02:00", "job", "true"}), exit_with(0));
   const ReleasedArgs check{"--history", "--overdue", "15m"};
-  CHECK_EXIT(time.launch(check, program_of(Version::format4)).run(), exit_with(0));
+  CHECK_EXIT(time.launch(check, program_of("1.1.0"_v)).run(), exit_with(0));
   time.advance_to(5 * VirtualTime::kDay);
-  CHECK_EXIT(time.launch(check, program_of(Version::format4)).run(), exit_with(1));
+  CHECK_EXIT(time.launch(check, program_of("1.1.0"_v)).run(), exit_with(1));
 }
 
 TEST_CASE("the released versions read and extend a history that keeps an old failure") {
   SKIP_UNLESS(has_released());
-  for (const Version version : {Version::format2, Version::format3}) {
+  for (const Version version : {"0.1.0b"_v, "1.0.0"_v}) {
     const Quorum quorum(1);
-    CHECK_EXIT(job(Version::current, quorum, {}, {"exit", "3"}).run(), exit_with(3));
-    for (int i = 0; i < 21; ++i)
-      CHECK_EXIT(job(Version::current, quorum, {}, {}).run(), exit_with(0));
-    for (const Version reader : {version, Version::current}) {
+    CHECK_EXIT(job(kThisVersion, quorum, {}, {"exit", "3"}).run(), exit_with(3));
+    for (int i = 0; i < 21; ++i) CHECK_EXIT(job(kThisVersion, quorum, {}, {}).run(), exit_with(0));
+    for (const Version reader : {version, kThisVersion}) {
       const ProcessResult history =
           Launch({program_of(reader)}).args(quorum.arguments()).args({"--history", "job"}).run();
       CHECK_EXIT(history, exit_with(0));

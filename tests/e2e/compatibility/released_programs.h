@@ -1,10 +1,14 @@
-// The released versions in releases.txt, and the programs that scripts/deps/released builds of
-// them.
+// The released versions that the tests use, and their programs. scripts/deps/released selects them
+// from releases.txt, and builds them.
 #pragma once
 
+#include <doctest/doctest.h>
+
 #include <algorithm>
-#include <climits>
+#include <compare>
 #include <cstddef>
+#include <cstdlib>
+#include <cstring>
 #include <string>
 #include <utility>
 #include <vector>
@@ -16,85 +20,113 @@
 
 namespace redlock::test {
 
-/// The position of a release in releases.txt, or `current` for the program under test. A release
-/// has an enumerator only if a test refers to it: these are the first with a stored format or a
-/// feature.
-enum class Version : int {
-  format1,
-  format2,
-  format3,
-  format4,
-  format4_extended,
-  auto_ttl,
-  current = INT_MAX
+/// A release or the program under test. A later version compares greater.
+struct Version {
+  /// As in releases.txt. The string must outlive the tests.
+  const char* name;
+
+  std::strong_ordering operator<=>(const Version& other) const {
+    return ::strverscmp(name, other.name) <=> 0;
+  }
+  bool operator==(const Version& other) const { return std::is_eq(*this <=> other); }
 };
+
+/// The release with this name, as in "1.1.0"_v.
+constexpr Version operator""_v(const char* name, std::size_t) {
+  return {name};
+}
+
+/// The program under test. It follows all releases, because letters sort after digits.
+inline constexpr Version kThisVersion{"this version"};
+
+inline std::string name_of(Version version) {
+  return version.name;
+}
 
 struct Release {
   std::string name;
-  std::string commit;
+  std::string program;
 };
 
-inline std::vector<Release> read_releases() {
-  std::vector<Release> releases;
-  for (const std::string& line :
-       lines_of(read_file(RR_SOURCE_DIR "/tests/e2e/compatibility/releases.txt"))) {
-    if (line.empty() || line.starts_with('#')) continue;
-    const std::size_t space = line.find(' ');
-    releases.push_back({line.substr(0, space), line.substr(space + 1)});
-  }
-  return releases;
+/// Whether the tests use every release, instead of the default selection.
+inline bool uses_all_releases() {
+  return std::getenv("RR_ALL_RELEASES") != nullptr;
 }
 
-inline const std::vector<Release> kReleases = read_releases();
+/// The releases that scripts/deps/released selects, oldest first. They may not have been built.
+inline const std::vector<Release>& selected_releases() {
+  static const std::vector<Release> kSelected = [] {
+    Launch script({RR_SOURCE_DIR "/scripts/deps/released", "--list"});
+    if (uses_all_releases()) script.env("RR_ALL_RELEASES", "1");
+    const ProcessResult list = script.run();
+    REQUIRE_MESSAGE((list.termination == exit_with(0) && !list.out.empty()), list.err);
 
-/// `oldest` and all later releases, in ascending order.
+    std::vector<Release> releases;
+    for (const std::string& line : lines_of(list.out)) {
+      const std::size_t space = line.find(' ');
+      releases.push_back({line.substr(0, space), line.substr(space + 1)});
+    }
+    return releases;
+  }();
+  return kSelected;
+}
+
+/// The selected releases from `oldest` on, in ascending order. Fails the test if there is none.
 inline std::vector<Version> releases_since(Version oldest) {
   std::vector<Version> versions;
-  for (auto i = static_cast<std::size_t>(oldest); i < kReleases.size(); ++i)
-    versions.push_back(static_cast<Version>(i));
+  for (const Release& release : selected_releases()) {
+    const Version version{release.name.c_str()};
+    if (version >= oldest) versions.push_back(version);
+  }
+  REQUIRE_MESSAGE(!versions.empty(), "releases.txt ends before ", name_of(oldest));
   return versions;
 }
 
-/// The same, followed by the current version.
+/// The same, followed by this version.
 inline std::vector<Version> versions_since(Version oldest) {
   std::vector<Version> versions = releases_since(oldest);
-  versions.push_back(Version::current);
+  versions.push_back(kThisVersion);
   return versions;
 }
 
-/// Each release since `oldest` with the current version, in both orders.
+/// Each selected release since `oldest` with this version, in both orders.
 inline std::vector<std::pair<Version, Version>> pairs_since(Version oldest) {
   std::vector<std::pair<Version, Version>> pairs;
   for (const Version release : releases_since(oldest)) {
-    pairs.emplace_back(release, Version::current);
-    pairs.emplace_back(Version::current, release);
+    pairs.emplace_back(release, kThisVersion);
+    pairs.emplace_back(kThisVersion, release);
   }
   return pairs;
 }
 
-inline std::string name_of(Version version) {
-  if (version == Version::current) return "this version";
-  return kReleases.at(static_cast<std::size_t>(version)).name;
-}
-
-inline std::string released_directory(Version version) {
-  const std::string& commit = kReleases.at(static_cast<std::size_t>(version)).commit;
-  return RR_SOURCE_DIR "/build/deps/released/" + commit.substr(0, 7) + "/";
-}
-
+/// Fails the test for a release that is not selected, even if an earlier run has built it. A test
+/// that needs a patch release must first require has_release_between().
 inline std::string program_of(Version version) {
-  return version == Version::current ? binary() : released_directory(version) + "redlock-run";
+  if (version == kThisVersion) return binary();
+
+  const auto release = std::ranges::find(selected_releases(), name_of(version), &Release::name);
+  if (release == selected_releases().end())
+    FAIL(name_of(version), " is not among the releases of scripts/deps/released --list");
+  return release->program;
 }
 
 /// What `version` prints. Rewording a message does not change the released programs.
 inline std::string wording_of(Version version, const std::string& current, const char* released) {
-  return version == Version::current ? current : released;
+  return version == kThisVersion ? current : released;
 }
 
+/// Every selected release has been built.
 inline Requirement has_released() {
-  const auto is_built = [](Version release) { return exists(program_of(release)); };
-  return {!kReleases.empty() && std::ranges::all_of(releases_since(Version::format1), is_built),
+  const auto is_built = [](const Release& release) { return exists(release.program); };
+  return {std::ranges::all_of(selected_releases(), is_built),
           "the released versions (scripts/test -R e2e.compatibility builds them in a full clone)"};
+}
+
+/// A release in this range, which includes both ends, is selected.
+inline Requirement has_release_between(Version first, Version last) {
+  return {releases_since(first).front() <= last,
+          "a release from " + name_of(first) + " to " + name_of(last) + " (RR_ALL_RELEASES=1)",
+          /*may_always_skip=*/!uses_all_releases()};
 }
 
 }  // namespace redlock::test

@@ -39,8 +39,8 @@ Args listed_names(const VirtualTime& time, Version version, const std::string& o
 
 TEST_CASE("released versions list no further job after --remind and a pause, and run the job") {
   SKIP_UNLESS(has_released());
-  for (const Version version : releases_since(Version::format1)) {
-    CAPTURE(static_cast<int>(version));
+  for (const Version version : releases_since("0.1.0"_v)) {
+    CAPTURE(name_of(version));
     RedisServer server;
     VirtualTime time(server);
     const auto old = [&](const Args& args) { return time.launch(args, program_of(version)).run(); };
@@ -55,7 +55,7 @@ TEST_CASE("released versions list no further job after --remind and a pause, and
     }
     time.advance_to(kDay);
     // The builds of 0.1.0 have neither occurrences nor a list of all jobs.
-    if (version < Version::format3) {
+    if (version < "1.0.0"_v) {
       CHECK(old({"job", "echo", "ran"}).out == "ran\n");
       continue;
     }
@@ -75,7 +75,7 @@ TEST_CASE("released versions list no further job after --remind and a pause, and
 
 TEST_CASE("a failed run of a released version keeps the state of --remind") {
   SKIP_UNLESS(has_released());
-  for (const Version version : releases_since(Version::format3)) {
+  for (const Version version : releases_since("1.0.0"_v)) {
     RedisServer server;
     VirtualTime time(server);
     CHECK_EXIT(time.run(daily("job", "false")), exit_with(1));
@@ -92,8 +92,8 @@ TEST_CASE("a failed run of a released version keeps the state of --remind") {
 
 TEST_CASE("versions since 1.2.0 together report a problem once per interval of --remind") {
   SKIP_UNLESS(has_released());
-  for (const auto& [first, second] : pairs_since(Version::format4_extended)) {
-    CAPTURE(static_cast<int>(first));
+  for (const auto& [first, second] : pairs_since("1.2.0"_v)) {
+    CAPTURE(name_of(first));
     RedisServer server;
     VirtualTime time(server);
     const auto report = [&time](Version version) {
@@ -116,7 +116,7 @@ TEST_CASE("versions since 1.2.0 together report a problem once per interval of -
 
 TEST_CASE("versions since 1.2.0 together send one mail for each hang") {
   SKIP_UNLESS(has_released());
-  for (const auto& [first, second] : pairs_since(Version::format4_extended)) {
+  for (const auto& [first, second] : pairs_since("1.2.0"_v)) {
     INFO(name_of(first), " before ", name_of(second));
     RedisServer server;
     VirtualTime time(server);
@@ -151,8 +151,8 @@ TEST_CASE("--overdue since 1.1.0 agrees with this version after its --pause and 
       RedisServer server;
       VirtualTime time(server);
       const auto check_both = [&time](int status) {
-        for (const Version version : versions_since(Version::format4)) {
-          CAPTURE(static_cast<int>(version));
+        for (const Version version : versions_since("1.1.0"_v)) {
+          CAPTURE(name_of(version));
           const Args check{"--history", "--overdue", "15m"};
           CHECK_EXIT(time.launch(check, program_of(version)).run(), exit_with(status));
         }

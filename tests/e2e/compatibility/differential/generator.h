@@ -14,7 +14,7 @@ struct Option {
   const char* name;
   /// Empty for a flag.
   Words values = {};
-  Version since = k010;
+  Version since = "0.1.0"_v;
 };
 
 class Generator {
@@ -22,7 +22,8 @@ class Generator {
   explicit Generator(std::uint64_t seed) : random_(seed) {}
 
   Scenario next() {
-    oldest_ = pick({k010, k010b, k100, k100, k100, k110, k120, k130});
+    oldest_ = pick(
+        {"0.1.0"_v, "0.1.0b"_v, "1.0.0"_v, "1.0.0"_v, "1.0.0"_v, "1.1.0"_v, "1.2.0"_v, "1.3.0"_v});
     Scenario scenario{.oldest = oldest_, .servers = servers()};
     const std::string name = chance(35) ? pick(kWildcardNames) : pick(kPlainNames);
     const bool has_holder = scenario.servers == Servers::one && chance(12);
@@ -65,7 +66,7 @@ class Generator {
 
   inline static const std::vector<Option> kRunOptions{
       {"--ttl", {"40", "1m", "1h30m", "45000ms", "60.5", "1d"}},
-      {"--ttl", {"auto"}, k130},
+      {"--ttl", {"auto"}, "1.3.0"_v},
       {"--slots", {"1", "2", "3"}},
       {"--min-hold", {"0", "2h"}},
       {"--once-per", {"10h", "1d"}},
@@ -86,14 +87,14 @@ class Generator {
       {"--close"},
       {"--verbose"},
       {"--json"},
-      {"--forward", {"all", "main"}, k100},
-      {"--note", {"deploy 7", "https://ci:secret@host/1"}, k100}};
+      {"--forward", {"all", "main"}, "1.0.0"_v},
+      {"--note", {"deploy 7", "https://ci:secret@host/1"}, "1.0.0"_v}};
   inline static const std::vector<Option> kCommonOptions{{"--prefix", {"lock:", "other:", ""}},
                                                          {"--slots", {"2"}},
                                                          {"--conflict-exit-code", {"0", "9"}},
                                                          {"--node-timeout", {"3s"}},
                                                          {"--insecure"},
-                                                         {"--connect-timeout", {"0.5"}, k100}};
+                                                         {"--connect-timeout", {"0.5"}, "1.0.0"_v}};
   /// Variables that no release has taken from the environment, or not every release.
   inline static const std::vector<Setting> kStrayVariables{
       {"--max-delay", "300"}, {"--max-delay", "1h"}, {"--overdue", "15m"},
@@ -120,37 +121,37 @@ class Generator {
 
   Job job(const std::string& name, bool must_be_free) {
     Job result{name, Past::succeeded, oldest_};
-    if (chance(25)) result.writer = std::min(oldest_, pick({k010, k010b, k100}));
+    if (chance(25)) result.writer = std::min(oldest_, pick({"0.1.0"_v, "0.1.0b"_v, "1.0.0"_v}));
     std::vector<Past> pasts{Past::succeeded, Past::succeeded, Past::failed, Past::recovered};
     if (!must_be_free) {
       pasts.insert(pasts.end(), {Past::cooldown, Past::held, Past::slot_held, Past::foreign_key});
-      if (result.writer >= k100) {
+      if (result.writer >= "1.0.0"_v) {
         pasts.insert(pasts.end(),
                      {Past::scheduled_done, Past::scheduled_failed, Past::scheduled_held,
                       Past::id_done, Past::id_failed, Past::paused});
       }
-      if (result.writer >= k110) pasts.push_back(Past::paused_by_glob);
+      if (result.writer >= "1.1.0"_v) pasts.push_back(Past::paused_by_glob);
     }
     result.past = pick(pasts);
-    // A history expires after 90 days. The clock of k010b cannot be set: see schedule_time().
-    if (result.writer != k010b) result.days_ago = pick({0, 0, 0, 3, 100, 100});
+    // A history expires after 90 days. The clock of 0.1.0b cannot be set: see schedule_time().
+    if (result.writer != "0.1.0b"_v) result.days_ago = pick({0, 0, 0, 3, 100, 100});
     return result;
   }
 
   Step holder(const std::string& name) {
     Step step{.name = name, .command = {"-c", chance(70) ? "echo; cat" : "echo; cat; exit 4"}};
-    if (oldest_ >= k100 && chance(30)) step.settings.push_back(occurrence());
+    if (oldest_ >= "1.0.0"_v && chance(30)) step.settings.push_back(occurrence());
     return step;
   }
 
   Step run(const std::string& name, bool waits) {
     Step step{.name = name};
     add_options(step, kRunOptions, pick({0, 1, 1, 2, 3}));
-    if (oldest_ >= k100 && chance(45)) {
-      const bool is_timer = chance(oldest_ >= k120 ? 30 : 4);
+    if (oldest_ >= "1.0.0"_v && chance(45)) {
+      const bool is_timer = chance(oldest_ >= "1.2.0"_v ? 30 : 4);
       step.settings.push_back(is_timer ? Setting{"--schedule", daily_calendar()} : occurrence());
       if (chance(30)) step.settings.push_back({"--attempts", pick({"1", "2", "inf"})});
-      if (oldest_ >= k110 && step.has("--schedule") && chance(40))
+      if (oldest_ >= "1.1.0"_v && step.has("--schedule") && chance(40))
         step.settings.push_back({"--max-delay", pick({"10m", "1d", "inf"})});
     }
     if (chance(25)) step.settings.push_back({"--result-file", "result.json", form()});
@@ -182,18 +183,18 @@ class Generator {
 
   Step inspection(const std::string& name) {
     Step step{.name = name};
-    if (oldest_ >= k010b && chance(60)) {
+    if (oldest_ >= "0.1.0b"_v && chance(60)) {
       step.settings.push_back({"--history"});
       if (chance(45)) step.name = chance(60) ? "" : pick(kGlobs);
       if (chance(40)) step.settings.push_back({"--within", pick({"1h", "7d", "365d"})});
-      if (oldest_ >= k110 && chance(35))
+      if (oldest_ >= "1.1.0"_v && chance(35))
         step.settings.push_back({"--overdue", pick({"15m", "5d"})});
-      if (oldest_ >= k120 && step.has_any({"--within", "--overdue"}) && chance(50))
+      if (oldest_ >= "1.2.0"_v && step.has_any({"--within", "--overdue"}) && chance(50))
         step.settings.push_back({"--remind", pick({"12h", "7d"})});
       if (chance(10)) step.settings.push_back({"--metrics-file", "metrics.prom", form()});
     } else if (chance(70)) {
       step.settings.push_back({"--status"});
-      if (oldest_ >= k100 && chance(25)) step.settings.push_back(occurrence());
+      if (oldest_ >= "1.0.0"_v && chance(25)) step.settings.push_back(occurrence());
     } else {
       step.settings.push_back({"--list"});
       step.name = chance(60) ? "" : pick(kGlobs);
@@ -203,15 +204,15 @@ class Generator {
   }
 
   Step action(const std::string& name) {
-    if (chance(oldest_ >= k100 ? 35 : 70)) return inspection(name);
+    if (chance(oldest_ >= "1.0.0"_v ? 35 : 70)) return inspection(name);
     Step step{.name = name};
     if (chance(8)) {
       step = {.settings = {{pick({"--check", "--check", "--check", "--version"})}}};
-    } else if (oldest_ < k100 || chance(15)) {
+    } else if (oldest_ < "1.0.0"_v || chance(15)) {
       step.settings.push_back({"--break"});
     } else if (chance(20)) {
       step.settings.push_back({"--forget"});
-      if (oldest_ >= k110 && chance(50)) step.settings.push_back(occurrence());
+      if (oldest_ >= "1.1.0"_v && chance(50)) step.settings.push_back(occurrence());
     } else if (chance(25)) {
       step.settings.push_back({"--resume"});
     } else {
@@ -270,7 +271,7 @@ class Generator {
   }
 
   std::mt19937_64 random_;
-  Version oldest_ = k010;
+  Version oldest_ = "0.1.0"_v;
 };
 
 }  // namespace redlock::test::differential

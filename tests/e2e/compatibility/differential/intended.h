@@ -13,6 +13,7 @@
 //   - `[` in a host name and `:` in a user name are escaped, because they delimit stored fields.
 //   - The scheduled times inside a pause are listed as skipped, also by --resume.
 //   - The skipped occurrences of a job are reported at most once in twelve hours.
+//   - A Unix socket with a full listen queue is retried like a timeout, not like a refusal.
 #pragma once
 
 #include <algorithm>
@@ -36,7 +37,7 @@ struct Intended {
   Scenario example;
 };
 
-/// The differences that 1.2.0 announces.
+/// The differences that 1.2.0 has introduced.
 inline std::vector<Intended> intended_since_110() {
   const Step daily{{{"--quiet"}, {"--schedule", daily_schedule()}}, "job", {"./job"}};
   const Step hourly{{{"--quiet"}, {"--schedule", hourly_schedule()}}, "job", {"./job"}};
@@ -45,27 +46,27 @@ inline std::vector<Intended> intended_since_110() {
     if (c.step.has("--wait") && c.old.could_not_execute() && c.may_be_blocked()) c.allow_anything();
   };
   return {
-      {k100,
-       k110,
+      {"1.0.0"_v,
+       "1.1.0"_v,
        "--schedule accepts calendar expressions",
        [](Comparison& c) {
          const auto is_calendar = [](const Setting& s) { return contains(*s.value, ":"); };
          if (c.step.has({"--schedule"}, is_calendar) && c.old.status == exit_with(64))
            c.allow_anything();
        },
-       {.oldest = k100, .steps = {{{{"--schedule", daily_calendar()}}, "job", {"./job"}}}}},
+       {.oldest = "1.0.0"_v, .steps = {{{{"--schedule", daily_calendar()}}, "job", {"./job"}}}}},
 
-      {k100,
-       k110,
+      {"1.0.0"_v,
+       "1.1.0"_v,
        "a repeated start is reported",
        [](Comparison& c) {
          if (c.previous != nullptr && c.previous->has("--schedule"))
            c.allow_new_error(phrase::kRepeatedStartSkipped);
        },
-       {.oldest = k100, .steps = {daily, daily, hourly, hourly}}},
+       {.oldest = "1.0.0"_v, .steps = {daily, daily, hourly, hourly}}},
 
-      {k010,
-       k110,
+      {"0.1.0"_v,
+       "1.1.0"_v,
        "if a majority denies access while another server is down, the status is 77",
        [](Comparison& c) {
          if (c.scenario.servers == Servers::one_of_three_down && c.step.has("--user") &&
@@ -76,8 +77,8 @@ inline std::vector<Intended> intended_since_110() {
         .steps =
             {{{{"--user", "app"}, {"--password", "wrong", Form::variable}}, "job", {"./job"}}}}},
 
-      {k010,
-       k110,
+      {"0.1.0"_v,
+       "1.1.0"_v,
        "an empty variable that would weaken the lock is reported",
        [](Comparison& c) {
          if (c.step.has({"--min-hold", "--once-per", "--kill-margin", "--wait-replicas"},
@@ -86,8 +87,8 @@ inline std::vector<Intended> intended_since_110() {
        },
        {.steps = {{{{"--quiet"}, {"--once-per", "", Form::variable}}, "job", {"./job"}}}}},
 
-      {k010,
-       k110,
+      {"0.1.0"_v,
+       "1.1.0"_v,
        "a name whose keys are those of another job is refused",
        [](Comparison& c) {
          if (contains(c.step.name, "}:archive/") && c.now.status == exit_with(64))
@@ -95,52 +96,53 @@ inline std::vector<Intended> intended_since_110() {
        },
        {.steps = {{{}, "{t}:archive/57", {"./job"}}}}},
 
-      {k110,
-       k110,
+      {"1.1.0"_v,
+       "1.1.0"_v,
        "as in 1.0.0, a run with -w waits for a deployment that installs its interpreter",
        allow_waiting,
        {.holder = deployment, .steps = {{{{"--wait", "15"}}, "job", {"./venv-job"}}}}},
 
-      {k010,
-       k100,
+      {"0.1.0"_v,
+       "1.0.0"_v,
        "a run with -w also waits if its program is a path that cannot be executed yet",
        allow_waiting,
        {.holder = deployment, .steps = {{{{"--wait", "15"}}, "job", {"venv/job"}}}}},
 
-      {k110,
-       k110,
+      {"1.1.0"_v,
+       "1.1.0"_v,
        "as in 1.0.0, the monitors know a new job whose program is missing",
        [](Comparison& c) {
          if (c.follows_exec_error() && !c.step.is_run()) c.allow_anything();
        },
-       {.oldest = k100,
-        .jobs = {{"other", Past::succeeded, k100}},
+       {.oldest = "1.0.0"_v,
+        .jobs = {{"other", Past::succeeded, "1.0.0"_v}},
         .steps = {{{{"--schedule", daily_schedule()}}, "job", {"missing"}},
                   {{{"--history"}, {"--within", "1h"}}}}}},
 
-      {k110,
-       k110,
+      {"1.1.0"_v,
+       "1.1.0"_v,
        "as in 1.0.0, --pause and --resume take a name literally if only its history is missing",
        [](Comparison& c) {
          const Job* job = c.scenario.job(c.step.name);
          if (c.step.takes_pattern() && job != nullptr &&
-             (job->days_ago > 90 || job->writer == k010))
+             (job->days_ago > 90 || job->writer == "0.1.0"_v))
            c.allow_anything();
        },
-       {.oldest = k100,
-        .jobs = {{"report?", Past::succeeded, k100, 100}, {"reports", Past::succeeded, k100}},
+       {.oldest = "1.0.0"_v,
+        .jobs = {{"report?", Past::succeeded, "1.0.0"_v, 100},
+                 {"reports", Past::succeeded, "1.0.0"_v}},
         .steps = {{{{"--pause", "1h"}}, "report?"}}}},
 
-      {k110,
-       k110,
+      {"1.1.0"_v,
+       "1.1.0"_v,
        "as in 1.0.0, SIGPIPE is not reported for a run without an occurrence",
        [](Comparison& c) {
          if (!c.step.has_occurrence()) c.allow_removed_error(phrase::kTerminatedBy + "SIGPIPE");
        },
        {.steps = {{{{"--quiet"}}, "job", {"./job", "kill -PIPE $$"}}}}},
 
-      {k110,
-       k110,
+      {"1.1.0"_v,
+       "1.1.0"_v,
        "as in 1.0.0, variables for --max-delay and --overdue are ignored",
        [](Comparison& c) {
          if (c.step.has_variable({"--max-delay", "--overdue"}) && c.old.status == exit_with(64) &&
@@ -151,31 +153,18 @@ inline std::vector<Intended> intended_since_110() {
   };
 }
 
-/// The differences that 1.4.14 announces.
-inline std::vector<Intended> intended_since_1413() {
-  return {
-      {k010,
-       k1413,
-       "the version and the help text describe this version",
-       [](Comparison& c) {
-         if (c.step.has_any({"--version", "--help"})) c.old.output = c.now.output;
-       },
-       {.oldest = k100, .steps = {{{{"--version"}}}, {{{"--help"}}}}}},
-  };
-}
-
-/// The differences that 1.4.0 announces.
+/// The differences that 1.4.0 has introduced.
 inline std::vector<Intended> intended_since_130() {
   return {
-      {k130,
-       k130,
+      {"1.3.0"_v,
+       "1.3.0"_v,
        "as in 1.2.0, a check with --remind does not wait if it lacks the password",
        [](Comparison& c) {
          if (c.scenario.outage && c.scenario.outage->kind == Outage::Kind::no_password &&
              c.step.has("--remind") && c.now.end == End::at_once)
            c.old.end = c.now.end;
        },
-       {.oldest = k120,
+       {.oldest = "1.2.0"_v,
         .outage = Outage{Outage::Kind::no_password, Outage::Length::permanent},
         .steps = {{{{"--history"},
                     {"--overdue", "15m"},
@@ -184,12 +173,12 @@ inline std::vector<Intended> intended_since_130() {
   };
 }
 
-/// The differences that 1.3.0 announces.
+/// The differences that 1.3.0 has introduced.
 inline std::vector<Intended> intended_since_120() {
   const Setting long_timeout{"--connect-timeout", "1h"};
   return {
-      {k110,
-       k120,
+      {"1.1.0"_v,
+       "1.2.0"_v,
        "--on-error run stops waiting for the servers in time to start COMMAND",
        [](Comparison& c) {
          if (c.step.has_value("--on-error", {"run"}) &&
@@ -197,7 +186,7 @@ inline std::vector<Intended> intended_since_120() {
              c.now.end == End::at_once)
            c.allow_anything();
        },
-       {.oldest = k110,
+       {.oldest = "1.1.0"_v,
         .outage = Outage{},
         .steps = {{{{"--wait", "1h"},
                     {"--on-error", "run"},
@@ -206,8 +195,8 @@ inline std::vector<Intended> intended_since_120() {
                    "job",
                    {"./job"}}}}},
 
-      {k110,
-       k120,
+      {"1.1.0"_v,
+       "1.2.0"_v,
        "--connect-timeout inf retries without limit",
        [](Comparison& c) {
          if (!c.scenario.outage || !c.step.has_value("--connect-timeout", {"inf"})) return;
@@ -215,12 +204,12 @@ inline std::vector<Intended> intended_since_120() {
          const bool has_given_up = c.has_release_given_up() || c.old.status == exit_with(69);
          if (has_given_up && c.has_outlasted_outage()) c.allow_anything();
        },
-       {.oldest = k110,
+       {.oldest = "1.1.0"_v,
         .outage = Outage{},
         .steps = {{{{"--connect-timeout", "inf"}}, "job", {"./job"}}}}},
 
-      {k120,
-       k120,
+      {"1.2.0"_v,
+       "1.2.0"_v,
        "a run that does not wait for the lock answers soon after the servers have returned",
        [](Comparison& c) {
          if (c.step.has_occurrence() && !c.step.has_value("--wait", {"1h", "inf"}) &&
@@ -228,14 +217,14 @@ inline std::vector<Intended> intended_since_120() {
              c.now.status == exit_with(75))
            c.allow_anything();
        },
-       {.oldest = k110,
+       {.oldest = "1.1.0"_v,
         .servers = Servers::three,
         .outage = Outage{.servers = 2},
-        .jobs = {{"job", Past::held, k110}},
+        .jobs = {{"job", Past::held, "1.1.0"_v}},
         .steps = {{{long_timeout, {"--once-for", "v1"}}, "job", {"./job"}}}}},
 
-      {k110,
-       k120,
+      {"1.1.0"_v,
+       "1.2.0"_v,
        "a run that is past --max-delay waits for a silent server no longer than by default",
        [](Comparison& c) {
          if (c.step.has_value("--schedule", {daily_schedule()}) &&
@@ -243,7 +232,7 @@ inline std::vector<Intended> intended_since_120() {
              c.old.end == End::still_waiting && c.now.end == End::after_waiting && !c.now.ran)
            c.allow_anything();
        },
-       {.oldest = k110,
+       {.oldest = "1.1.0"_v,
         .outage = Outage{Outage::Kind::silent, Outage::Length::permanent},
         .steps = {{{long_timeout, {"--schedule", daily_schedule()}, {"--max-delay", "10m"}},
                    "job",
@@ -251,11 +240,11 @@ inline std::vector<Intended> intended_since_120() {
   };
 }
 
-/// The longer waits for unavailable servers that 1.2.0 announces.
+/// The longer waits for unavailable servers that 1.2.0 has introduced.
 inline std::vector<Intended> intended_for_outages() {
   return {
-      {k110,
-       k110,
+      {"1.1.0"_v,
+       "1.1.0"_v,
        "a run waits for unavailable servers for an explicit --connect-timeout",
        [](Comparison& c) {
          // Without --schedule, -w limits the whole wait.
@@ -264,30 +253,30 @@ inline std::vector<Intended> intended_for_outages() {
                  : c.step.has_value("--connect-timeout", {"1h"}) && !c.step.has("--wait"))
            c.allow_longer_wait();
        },
-       {.oldest = k110,
+       {.oldest = "1.1.0"_v,
         .outage = Outage{},
         .steps = {{{{"--connect-timeout", "1h"}}, "job", {"./job"}}}}},
 
-      {k110,
-       k110,
+      {"1.1.0"_v,
+       "1.1.0"_v,
        "a scheduled run without a fallback waits five minutes for unavailable servers",
        [](Comparison& c) {
          if (c.step.has_value("--schedule", {kDueNow}) &&
              !c.step.has_any({"--connect-timeout", "--on-error"}))
            c.allow_longer_wait();
        },
-       {.oldest = k110,
+       {.oldest = "1.1.0"_v,
         .outage = Outage{},
         .steps = {{{{"--schedule", kDueNow}}, "job", {"./job"}}}}},
   };
 }
 
-/// The differences in pauses and control commands that 1.2.0 announces.
+/// The differences in pauses and control commands that 1.2.0 has introduced.
 inline std::vector<Intended> intended_for_pauses() {
-  const Job missed{"job", Past::scheduled_done, k110, 3};
+  const Job missed{"job", Past::scheduled_done, "1.1.0"_v, 3};
   return {
-      {k010,
-       k110,
+      {"0.1.0"_v,
+       "1.1.0"_v,
        "a control command says that no job has the name",
        [](Comparison& c) {
          const Job* job = c.scenario.job(c.step.name);
@@ -299,51 +288,53 @@ inline std::vector<Intended> intended_for_pauses() {
        },
        {.steps = {{{{"--quiet"}, {"--break"}, {"--yes"}}, "job"}}}},
 
-      {k100,
-       k110,
+      {"1.0.0"_v,
+       "1.1.0"_v,
        "a control command says that it has removed the pause of another host",
        [](Comparison& c) {
          if (c.step.has_any({"--pause", "--resume", "--forget"}))
            c.allow_new_error(" on web2 until ");
        },
-       {.oldest = k100,
-        .jobs = {{"job", Past::paused, k100}},
+       {.oldest = "1.0.0"_v,
+        .jobs = {{"job", Past::paused, "1.0.0"_v}},
         .steps = {{{{"--quiet"}, {"--resume"}}, "job"}}}},
 
-      {k100,
-       k110,
+      {"1.0.0"_v,
+       "1.1.0"_v,
        "a run with -w or --once-for, but without --schedule, says that a pause has refused it",
        [](Comparison& c) {
          if (c.step.is_run() && !c.now.ran && c.step.has_any({"--wait", "--once-for"}) &&
              !c.step.has("--schedule"))
            c.allow_new_error(phrase::kPausedBy);
        },
-       {.oldest = k100,
-        .jobs = {{"job", Past::paused, k100}},
+       {.oldest = "1.0.0"_v,
+        .jobs = {{"job", Past::paused, "1.0.0"_v}},
         .steps = {{{{"--quiet"}, {"--wait", "0.3"}}, "job", {"./job"}}}}},
 
-      {k110,
-       k110,
+      {"1.1.0"_v,
+       "1.1.0"_v,
        "--pause NAME says that it acknowledges a miss or failure",
        [](Comparison& c) {
          const Job* job = c.scenario.job(c.step.name);
          if (c.step.has("--pause") && job != nullptr && job->is_behind())
            c.allow_new_error("this pause acknowledges");
        },
-       {.oldest = k110, .jobs = {missed}, .steps = {{{{"--quiet"}, {"--pause", "1h"}}, "job"}}}},
+       {.oldest = "1.1.0"_v,
+        .jobs = {missed},
+        .steps = {{{{"--quiet"}, {"--pause", "1h"}}, "job"}}}},
 
-      {k110,
-       k110,
+      {"1.1.0"_v,
+       "1.1.0"_v,
        "the times that were missed before a pause are still listed",
        [](Comparison& c) {
          if (c.previous != nullptr && c.previous->has("--pause")) c.allow_new_lines("missed ");
        },
-       {.oldest = k110,
+       {.oldest = "1.1.0"_v,
         .jobs = {missed},
         .steps = {{{{"--pause", "1h"}}, "job"}, {{{"--history"}}, "job"}}}},
 
-      {k110,
-       k110,
+      {"1.1.0"_v,
+       "1.1.0"_v,
        "a job stays overdue during a pause by pattern",
        [](Comparison& c) {
          if (c.previous == nullptr || !c.previous->takes_pattern() || !c.previous->has("--pause"))
@@ -356,7 +347,7 @@ inline std::vector<Intended> intended_for_pauses() {
               std::ranges::any_of(c.now.members, is_overdue)))
            c.allow_anything();
        },
-       {.oldest = k110,
+       {.oldest = "1.1.0"_v,
         .jobs = {missed},
         .steps = {{{{"--pause", "1h"}}, "*"}, {{{"--history"}, {"--overdue", "15m"}}}}}},
   };
@@ -365,8 +356,8 @@ inline std::vector<Intended> intended_for_pauses() {
 /// The differences that 1.1.0 has introduced.
 inline std::vector<Intended> intended_since_100() {
   return {
-      {k010,
-       k100,
+      {"0.1.0"_v,
+       "1.0.0"_v,
        "COMMAND is checked before the lock is requested, unless the run would wait",
        [](Comparison& c) {
          // A program that appears during -w has run in the release, and is therefore not covered.
@@ -378,8 +369,8 @@ inline std::vector<Intended> intended_since_100() {
        },
        {.jobs = {{"job", Past::held}}, .steps = {{{}, "job", {"missing"}}}}},
 
-      {k010b,
-       k100,
+      {"0.1.0b"_v,
+       "1.0.0"_v,
        "a run that cannot execute COMMAND is recorded only for a new job with a free lock",
        [](Comparison& c) {
          if (!c.follows_exec_error() || !c.step.has_any({"--history", "--status", "--forget"}))
@@ -392,12 +383,12 @@ inline std::vector<Intended> intended_since_100() {
          // With -w, these releases did not record such a run even for a new job.
          if (is_monitored || c.previous->has("--wait")) c.allow_anything();
        },
-       {.oldest = k010b,
-        .jobs = {{"job", Past::succeeded, k010b}},
+       {.oldest = "0.1.0b"_v,
+        .jobs = {{"job", Past::succeeded, "0.1.0b"_v}},
         .steps = {{{}, "job", {"missing"}}, {{{"--history"}}, "job"}}}},
 
-      {k010,
-       k100,
+      {"0.1.0"_v,
+       "1.0.0"_v,
        "without a quorum, the data of a minority is not presented as the result",
        [](Comparison& c) {
          if (c.scenario.servers == Servers::two_of_three_down && !c.step.is_run() &&
@@ -405,11 +396,11 @@ inline std::vector<Intended> intended_since_100() {
            c.allow_anything();
        },
        {.servers = Servers::two_of_three_down,
-        .jobs = {{"job", Past::paused, k100}},
+        .jobs = {{"job", Past::paused, "1.0.0"_v}},
         .steps = {{{{"--status"}, {"--json"}}, "job"}}}},
 
-      {k100,
-       k100,
+      {"1.0.0"_v,
+       "1.0.0"_v,
        "--pause and --resume take a pattern, unless a job has run under it",
        [](Comparison& c) {
          // A pause alone is no proof of a job: 1.0.0 stores one under a pattern, too.
@@ -418,12 +409,12 @@ inline std::vector<Intended> intended_since_100() {
                               job->past != Past::foreign_key && !c.step.has("--prefix");
          if (c.step.takes_pattern() && !has_run) c.allow_anything();
        },
-       {.oldest = k100,
-        .jobs = {{"reports", Past::succeeded, k100}},
+       {.oldest = "1.0.0"_v,
+        .jobs = {{"reports", Past::succeeded, "1.0.0"_v}},
         .steps = {{{{"--pause", "1h"}}, "report?"}}}},
 
-      {k010b,
-       k100,
+      {"0.1.0b"_v,
+       "1.0.0"_v,
        "--history with --metrics-file writes that file instead of a table",
        [](Comparison& c) {
          const auto is_argument = [](const Setting& s) { return !s.is_preset(); };
@@ -431,12 +422,12 @@ inline std::vector<Intended> intended_since_100() {
              c.now.output.empty())
            c.old.output.clear();
        },
-       {.oldest = k010b,
-        .jobs = {{"job", Past::succeeded, k010b}},
+       {.oldest = "0.1.0b"_v,
+        .jobs = {{"job", Past::succeeded, "0.1.0b"_v}},
         .steps = {{{{"--history"}, {"--metrics-file", "metrics.prom"}}}}}},
 
-      {k010,
-       k100,
+      {"0.1.0"_v,
+       "1.0.0"_v,
        "-q no longer hides a signal, except SIGPIPE without an occurrence",
        [](Comparison& c) {
          c.allow_new_error(phrase::kTerminatedBy + "SIGTERM");
@@ -444,16 +435,16 @@ inline std::vector<Intended> intended_since_100() {
        },
        {.steps = {{{{"--quiet"}}, "job", {"./job", "kill $$"}}}}},
 
-      {k010,
-       k100,
+      {"0.1.0"_v,
+       "1.0.0"_v,
        "-q no longer hides that --max-run has stopped COMMAND",
        [](Comparison& c) {
          if (c.now.status == exit_with(124)) c.allow_new_error("(--max-run): stopping");
        },
        {.steps = {{{{"--quiet"}, {"--max-run", "0.1"}}, "job", {"sleep", "15"}}}}},
 
-      {k010,
-       k100,
+      {"0.1.0"_v,
+       "1.0.0"_v,
        "-q no longer hides an unknown variable",
        [](Comparison& c) {
          if (c.step.has_variable({"--tll", "--timeout", "--max-delay", "--overdue"}))
@@ -461,30 +452,30 @@ inline std::vector<Intended> intended_since_100() {
        },
        {.steps = {{{{"--quiet"}, {"--tll", "1m", Form::variable}}, "job", {"./job"}}}}},
 
-      {k100,
-       k100,
+      {"1.0.0"_v,
+       "1.0.0"_v,
        "-q no longer hides that --resume has not reached a server",
        [](Comparison& c) {
          if (c.scenario.servers == Servers::one_of_three_down) c.allow_new_error("repeat --resume");
        },
-       {.oldest = k100,
+       {.oldest = "1.0.0"_v,
         .servers = Servers::one_of_three_down,
-        .jobs = {{"job", Past::succeeded, k100}},
+        .jobs = {{"job", Past::succeeded, "1.0.0"_v}},
         .steps = {{{{"--quiet"}, {"--resume"}}, "job"}}}},
 
-      {k010b,
-       k100,
+      {"0.1.0b"_v,
+       "1.0.0"_v,
        "a run reports that the previous one has died",
        [](Comparison& c) {
          const Job* job = c.scenario.job(c.step.name);
          if (job != nullptr && job->has_died()) c.allow_new_error(phrase::kRecordedNoResult);
        },
-       {.oldest = k010b,
-        .jobs = {{"job", Past::held, k100, 3}},
+       {.oldest = "0.1.0b"_v,
+        .jobs = {{"job", Past::held, "1.0.0"_v, 3}},
         .steps = {{{{"--quiet"}}, "job", {"./job"}}}}},
 
-      {k100,
-       k100,
+      {"1.0.0"_v,
+       "1.0.0"_v,
        "a skipped occurrence is reported once, and listed in the history",
        [](Comparison& c) {
          if (c.step.has_occurrence() && !c.now.ran) c.allow_new_error(phrase::kWasSkipped + ": ");
@@ -493,12 +484,12 @@ inline std::vector<Intended> intended_since_100() {
          // The new row can also add a heading or a column.
          if (any_contains(c.now.output, "  skipped: ")) c.old.output = c.now.output;
        },
-       {.oldest = k100,
-        .jobs = {{"job", Past::held, k100}},
+       {.oldest = "1.0.0"_v,
+        .jobs = {{"job", Past::held, "1.0.0"_v}},
         .steps = {{{{"--quiet"}, {"--once-for", "v1"}}, "job", {"./job"}}}}},
 
-      {k100,
-       k100,
+      {"1.0.0"_v,
+       "1.0.0"_v,
        "--status and --history show the schedule, and overdue and missed times",
        [](Comparison& c) {
          if (c.previous == nullptr || !c.previous->has("--schedule")) return;
@@ -507,12 +498,12 @@ inline std::vector<Intended> intended_since_100() {
          c.allow_new_ending("; " + phrase::kOverdueBy);
          c.allow_new_ending("; due time unknown");
        },
-       {.oldest = k100,
+       {.oldest = "1.0.0"_v,
         .steps = {{{{"--schedule", daily_schedule()}}, "job", {"./job"}},
                   {{{"--status"}}, "job"}}}},
 
-      {k100,
-       k100,
+      {"1.0.0"_v,
+       "1.0.0"_v,
        "the runs of a scheduled job are known for 400 days instead of 90",
        [](Comparison& c) {
          if (c.previous == nullptr || !c.previous->has("--schedule")) return;
@@ -521,13 +512,13 @@ inline std::vector<Intended> intended_since_100() {
              c.step.has_any({"--history", "--status"}))
            c.allow_anything();
        },
-       {.oldest = k100,
-        .jobs = {{"job", Past::scheduled_done, k100, 100}},
+       {.oldest = "1.0.0"_v,
+        .jobs = {{"job", Past::scheduled_done, "1.0.0"_v, 100}},
         .steps = {{{{"--schedule", daily_schedule()}}, "job", {"./job", "exit 1"}},
                   {{{"--history"}, {"--json"}}, "job"}}}},
 
-      {k100,
-       k100,
+      {"1.0.0"_v,
+       "1.0.0"_v,
        "--history lists a scheduled job even if each of its runs was refused",
        [](Comparison& c) {
          if (c.previous == nullptr || !c.previous->has("--schedule")) return;
@@ -535,34 +526,34 @@ inline std::vector<Intended> intended_since_100() {
          if (job != nullptr && job->past == Past::foreign_key && c.step.has("--history"))
            c.allow_anything();
        },
-       {.oldest = k100,
+       {.oldest = "1.0.0"_v,
         .jobs = {{"job", Past::foreign_key}},
         .steps = {{{{"--schedule", daily_schedule()}}, "job", {"./job"}}, {{{"--history"}}}}}},
 
-      {k100,
-       k100,
+      {"1.0.0"_v,
+       "1.0.0"_v,
        "--status shows a pause that only some servers store",
        [](Comparison& c) {
          if (c.scenario.servers == Servers::one_of_three_empty)
            c.allow_new_lines("a pause is stored on");
        },
-       {.oldest = k100,
+       {.oldest = "1.0.0"_v,
         .servers = Servers::one_of_three_empty,
-        .jobs = {{"job", Past::paused, k100}},
+        .jobs = {{"job", Past::paused, "1.0.0"_v}},
         .steps = {{{{"--status"}}, "job"}}}},
 
-      {k010b,
-       k100,
+      {"0.1.0b"_v,
+       "1.0.0"_v,
        "--status shows the last failure",
        [](Comparison& c) {
          if (c.step.has("--status")) c.allow_new_lines(": last failure ");
        },
-       {.oldest = k010b,
-        .jobs = {{"job", Past::recovered, k010b}},
+       {.oldest = "0.1.0b"_v,
+        .jobs = {{"job", Past::recovered, "0.1.0b"_v}},
         .steps = {{{{"--status"}}, "job"}}}},
 
-      {k100,
-       k100,
+      {"1.0.0"_v,
+       "1.0.0"_v,
        "the history shows who has broken a lock",
        [](Comparison& c) {
          for (std::string& line : c.now.output) {
@@ -570,8 +561,8 @@ inline std::vector<Intended> intended_since_100() {
            if (at != std::string::npos) line.replace(at, line.find(';', at) - at, "--break");
          }
        },
-       {.oldest = k100,
-        .jobs = {{"job", Past::held, k100}},
+       {.oldest = "1.0.0"_v,
+        .jobs = {{"job", Past::held, "1.0.0"_v}},
         .steps = {{{{"--break"}, {"--yes"}}, "job"}, {{{"--history"}}, "job"}}}},
   };
 }
@@ -580,8 +571,8 @@ inline std::vector<Intended> intended_since_100() {
 /// some of them, but undoing those would break the later releases.
 inline std::vector<Intended> intended_since_010() {
   return {
-      {k010,
-       k010b,
+      {"0.1.0"_v,
+       "0.1.0b"_v,
        "--status and --break notice held slots without --slots",
        [](Comparison& c) {
          const Job* job = c.scenario.job(c.step.name);
@@ -590,10 +581,10 @@ inline std::vector<Intended> intended_since_010() {
              c.old.status == exit_with(0))
            c.allow_anything();
        },
-       {.jobs = {{"job", Past::slot_held, k010b}}, .steps = {{{{"--status"}}, "job"}}}},
+       {.jobs = {{"job", Past::slot_held, "0.1.0b"_v}}, .steps = {{{{"--status"}}, "job"}}}},
 
-      {k010b,
-       k010b,
+      {"0.1.0b"_v,
+       "0.1.0b"_v,
        "the history shows that a lock was broken",
        [](Comparison& c) {
          if (c.previous == nullptr || !c.previous->has("--break")) return;
@@ -604,12 +595,12 @@ inline std::vector<Intended> intended_since_010() {
              value = c.now.value(path);
          }
        },
-       {.oldest = k010b,
-        .jobs = {{"job", Past::held, k010b}},
+       {.oldest = "0.1.0b"_v,
+        .jobs = {{"job", Past::held, "0.1.0b"_v}},
         .steps = {{{{"--break"}, {"--yes"}}, "job"}, {{{"--history"}, {"--json"}}, "job"}}}},
 
-      {k010b,
-       k010b,
+      {"0.1.0b"_v,
+       "0.1.0b"_v,
        "the runs in a slot belong to its job; this release also listed it as a job",
        [](Comparison& c) {
          const auto is_slot = [](const auto& member) {
@@ -619,27 +610,27 @@ inline std::vector<Intended> intended_since_010() {
              (any_contains(c.old.output, "#<slot>") || std::ranges::any_of(c.old.members, is_slot)))
            c.allow_anything();
        },
-       {.oldest = k010b,
-        .jobs = {{"job", Past::slot_held, k010b}},
+       {.oldest = "0.1.0b"_v,
+        .jobs = {{"job", Past::slot_held, "0.1.0b"_v}},
         .steps = {{{}, "job", {"./job"}}, {{{"--history"}}}}}},
 
-      {k010b,
-       k010b,
+      {"0.1.0b"_v,
+       "0.1.0b"_v,
        "a run that is missing from the history is also noticed in a slot",
        [](Comparison& c) {
          const auto is_unrecorded = [](const Job& job) {
-           return job.past == Past::slot_held && job.writer == k010;
+           return job.past == Past::slot_held && job.writer == "0.1.0"_v;
          };
          if (c.step.has_any({"--status", "--history"}) &&
              std::ranges::any_of(c.scenario.jobs, is_unrecorded))
            c.allow_anything();
        },
-       {.oldest = k010b,
-        .jobs = {{"job", Past::slot_held, k010, 3}},
+       {.oldest = "0.1.0b"_v,
+        .jobs = {{"job", Past::slot_held, "0.1.0"_v, 3}},
         .steps = {{{{"--status"}}, "job"}}}},
 
-      {k010,
-       k010b,
+      {"0.1.0"_v,
+       "0.1.0b"_v,
        "a variable for --once-for or --attempts is refused, because it would repeat a job",
        [](Comparison& c) {
          if (c.step.has_variable({"--once-for", "--attempts"}) && c.now.status == exit_with(64) &&
@@ -648,8 +639,8 @@ inline std::vector<Intended> intended_since_010() {
        },
        {.steps = {{{{"--once-for", "v1", Form::variable}}, "job", {"./job"}}}}},
 
-      {k010,
-       k010b,
+      {"0.1.0"_v,
+       "0.1.0b"_v,
        "several mistakes in the settings are found in another order",
        [](Comparison& c) {
          const auto is_rejected = [](const Observation& seen) {
@@ -660,8 +651,8 @@ inline std::vector<Intended> intended_since_010() {
        },
        {.steps = {{{{"--kill-after", "1h"}, {"--leftover", "x"}}, "job", {"./job"}}}}},
 
-      {k010,
-       k010,
+      {"0.1.0"_v,
+       "0.1.0"_v,
        "-q hides that a minority of the servers is unavailable",
        [](Comparison& c) {
          if (c.scenario.servers == Servers::one_of_three_down)
@@ -669,8 +660,8 @@ inline std::vector<Intended> intended_since_010() {
        },
        {.servers = Servers::one_of_three_down, .steps = {{{{"--quiet"}, {"--list"}}}}}},
 
-      {k010,
-       k010,
+      {"0.1.0"_v,
+       "0.1.0"_v,
        "--node-timeout 0 is a usage error instead of a timeout of every request",
        [](Comparison& c) {
          if (c.step.has({"--node-timeout"}, [](const Setting& s) { return s.value == "0"; }) &&
@@ -679,8 +670,8 @@ inline std::vector<Intended> intended_since_010() {
        },
        {.steps = {{{{"--node-timeout", "0"}}, "job", {"./job"}}}}},
 
-      {k010,
-       k010,
+      {"0.1.0"_v,
+       "0.1.0"_v,
        "--within was added, and has a variable",
        [](Comparison& c) {
          if (c.step.has_variable({"--within"}) && c.reports("requires --history"))
@@ -688,8 +679,8 @@ inline std::vector<Intended> intended_since_010() {
        },
        {.steps = {{{{"--within", "1h", Form::variable}}, "job", {"./job"}}}}},
 
-      {k010,
-       k010,
+      {"0.1.0"_v,
+       "0.1.0"_v,
        "--status shows the last run and the last failure",
        [](Comparison& c) {
          if (!c.step.has("--status")) return;
@@ -698,15 +689,15 @@ inline std::vector<Intended> intended_since_010() {
        },
        {.steps = {{{}, "job", {"./job"}}, {{{"--status"}}, "job"}}}},
 
-      {k010,
-       k010,
+      {"0.1.0"_v,
+       "0.1.0"_v,
        "-q no longer hides a key without a TTL, which blocks the job for ever",
        [](Comparison& c) { c.allow_new_error("has no TTL"); },
        {.jobs = {{"job", Past::foreign_key}}, .steps = {{{{"--quiet"}}, "job", {"./job"}}}}},
 
       // This entry is the last, because it applies to the lines that the others have left.
-      {k010,
-       k010b,
+      {"0.1.0"_v,
+       "0.1.0b"_v,
        "messages are reworded; each line still begins with the same word",
        [](Comparison& c) {
          const auto first_word = [](const std::string& line) {
@@ -726,8 +717,8 @@ inline std::vector<Intended> intended_since_010() {
 inline std::vector<Intended> intended_differences() {
   std::vector<Intended> all;
   for (const auto& part :
-       {intended_since_1413(), intended_since_130(), intended_since_120(), intended_since_110(),
-        intended_for_outages(), intended_for_pauses(), intended_since_100(), intended_since_010()})
+       {intended_since_130(), intended_since_120(), intended_since_110(), intended_for_outages(),
+        intended_for_pauses(), intended_since_100(), intended_since_010()})
     all.insert(all.end(), part.begin(), part.end());
   return all;
 }

@@ -34,7 +34,7 @@ class OutageExecution {
                      0755);
     for (const Version version : versions) {
       if (version < scenario.oldest) continue;
-      const std::string name = id + "-" + std::to_string(static_cast<int>(version));
+      const std::string name = id + "-" + std::to_string(contenders_.size());
       contenders_.push_back({version, name});
       std::vector<Job> jobs = scenario.jobs;
       for (Job& job : jobs) job.name = name;

@@ -14,28 +14,6 @@ namespace redlock::test::differential {
 
 using Words = std::vector<std::string>;
 
-constexpr Version k010 = Version::format1;
-/// The later build of 0.1.0, which added --history.
-constexpr Version k010b = Version::format2;
-constexpr Version k100 = Version::format3;
-constexpr Version k110 = Version::format4;
-constexpr Version k120 = Version::format4_extended;
-constexpr Version k130 = Version::auto_ttl;
-constexpr Version k140{static_cast<int>(k130) + 1};
-constexpr Version k141{static_cast<int>(k140) + 1};
-constexpr Version k142{static_cast<int>(k141) + 1};
-constexpr Version k143{static_cast<int>(k142) + 1};
-constexpr Version k144{static_cast<int>(k143) + 1};
-constexpr Version k145{static_cast<int>(k144) + 1};
-constexpr Version k146{static_cast<int>(k145) + 1};
-constexpr Version k147{static_cast<int>(k146) + 1};
-constexpr Version k148{static_cast<int>(k147) + 1};
-constexpr Version k149{static_cast<int>(k148) + 1};
-constexpr Version k1410{static_cast<int>(k149) + 1};
-constexpr Version k1411{static_cast<int>(k1410) + 1};
-constexpr Version k1412{static_cast<int>(k1411) + 1};
-constexpr Version k1413{static_cast<int>(k1412) + 1};
-
 /// How a setting is given: `--ttl 1m`, `--ttl=1m`, with a short name, as a variable or in a file.
 enum class Form { argument, joined, alias, variable, file };
 
@@ -122,7 +100,7 @@ struct Job {
   std::string name;
   Past past;
   /// The release that has stored the job.
-  Version writer = k010;
+  Version writer = "0.1.0"_v;
   /// Keys expire accordingly: a lock that was held days ago has left a run without a result.
   int days_ago = 0;
 
@@ -153,7 +131,7 @@ inline std::string name_of(Servers servers) {
 struct Scenario {
   /// The scenario uses only the syntax of this release, and no data of a later one. Earlier
   /// releases have offered nothing for it, and are not compared.
-  Version oldest = k010;
+  Version oldest = "0.1.0"_v;
   Servers servers = Servers::one;
   /// With an outage, `servers` is `one` or `three`, and the only step is a run.
   std::optional<Outage> outage = {};

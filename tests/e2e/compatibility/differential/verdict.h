@@ -46,7 +46,7 @@ class Verdict {
   /// The unintended differences from the latest release that has any.
   std::string unintended(const Scenario& scenario, const Results& results) const {
     for (auto release = results.rbegin(); release != results.rend(); ++release) {
-      if (release->first == Version::current) continue;
+      if (release->first == kThisVersion) continue;
       if (std::string found = unintended(scenario, results, release->first); !found.empty())
         return found;
     }
@@ -68,13 +68,16 @@ class Verdict {
   /// The differences from `release` that no intended one, other than `ignored`, explains.
   std::string unintended(const Scenario& scenario, const Results& results, Version release,
                          const Intended* ignored = nullptr) const {
-    const std::vector<Observation>& current = results.at(Version::current);
+    const std::vector<Observation>& current = results.at(kThisVersion);
     for (std::size_t i = 0; i < scenario.steps.size(); ++i) {
       Comparison comparison{scenario, scenario.steps[i], results.at(release)[i], current[i]};
       if (i > 0) {
         comparison.previous = &scenario.steps[i - 1];
         comparison.previous_result = &current[i - 1];
       }
+      // Each version has its own number and help text.
+      if (scenario.steps[i].has_any({"--version", "--help"}))
+        comparison.old.output = comparison.now.output;
       // The releases start first, so they can give up even if this version has the same limit.
       if (comparison.old.was_outage_prolonged) comparison.allow_longer_wait();
       for (const Intended& entry : intended_) {
