@@ -178,40 +178,97 @@ TEST_CASE("container: a cron job writes to the container's log through /proc/1/f
   CHECK_MESSAGE(container.out() == "the job has run\n", sandbox.mail());
 }
 
-/// Gives the configuration file the recipe's group ID, which belongs to an unrelated group in the
-/// image. The deleted files are the sandbox's read-only links, which usermod cannot open.
-constexpr const char* kImageWithoutGroup = R"(
-set -e
-chgrp 1001 /etc/redlock-run.conf
-sed -i '/^redlock:/d; /:1001:/d' /etc/group
-echo 'unrelated:*:1001:' >> /etc/group
-rm -f /etc/passwd- /etc/group- /etc/shadow /etc/gshadow /etc/subuid /etc/subgid
-)";
+/// Runs `commands`, which must all succeed, as root on the host. `docker` prints its arguments, one
+/// on each line. Returns the output.
+std::string run_on_host(const Sandbox& sandbox, const std::string& commands) {
+  const std::string functions = "sudo() { \"$@\"; }\ndocker() { printf '%s\\n' \"$@\"; }\n";
+  const ProcessResult result =
+      Launch({"sh", "-ec", functions + commands}).umask(077).under(sandbox.command_prefix()).run();
+  CHECK_EXIT(result, exit_with(0));
+  return result.out;
+}
 
-TEST_CASE("container: a user's cron job needs the group in the image, despite --group-add") {
+/// Follows "Cron in containers" on the host. Returns a container that runs `command` with the
+/// recipe's mount.
+Launch container_with_copy(const Sandbox& sandbox, const std::vector<std::string>& command) {
+  const std::string arguments = run_on_host(sandbox, recipe("Cron in containers", "docker run"));
+  const std::string fields = replace_all(arguments, ",", "\n");
+  REQUIRE(contains(fields, "\n--mount\ntype=bind\n"));
+
+  return as_container(Launch(command).under({"sh", "-ec",
+                                             R"(mount --bind -o ro "$0" "$1"; shift; exec "$@")",
+                                             value_in(fields, "src="), value_in(fields, "dst=")}))
+      .under(sandbox.command_prefix());
+}
+
+/// The command of an image whose ordinary user has a nightly job.
+std::vector<std::string> nightly_cron(const Sandbox& sandbox, const std::string& zone,
+                                      const std::string& host) {
+  sandbox.install_stub("/srv/backup");
+  const std::string line = with_path(conversion("Convert a crontab", " backup -c "));
+  return cron_command(sandbox, "TZ=" + zone + "\n" + line, host);
+}
+
+TEST_CASE("container: a user's cron job cannot read the host's file, despite --group-add") {
   SKIP_UNLESS(is_privileged());
   SKIP_UNLESS(has_program("cron", "cron"));
   const Sandbox sandbox(kGroupMember);
-  const auto build_image = [&sandbox](const std::string& step) {
-    CHECK_EXIT(Launch({"sh", "-c", step}).under(sandbox.command_prefix()).run(), exit_with(0));
-  };
-  build_image(kImageWithoutGroup);
-  sandbox.install_stub("/srv/backup");
-  const std::string crontab = "TZ=" + NightlyZones().first_night() + "\n" +
-                              with_path(conversion("Convert a crontab", " backup -c "));
-  const Launch container = as_container(Launch(cron_command(sandbox, crontab, "web1")))
-                               .under({"setpriv", "--groups=1001"})
-                               .under(sandbox.command_prefix());
+  run_on_host(sandbox, "chgrp 1001 /etc/redlock-run.conf");
 
-  SUBCASE("without the recipe") {
-    container.start().run_until([&] { return contains(sandbox.mail(), "Permission denied"); });
-    CHECK(sandbox.ran() == "");
+  as_container(Launch(nightly_cron(sandbox, NightlyZones().first_night(), "web1")))
+      .under({"setpriv", "--groups=1001"})
+      .under(sandbox.command_prefix())
+      .start()
+      .run_until([&] { return contains(sandbox.mail(), "Permission denied"); });
+  CHECK(sandbox.ran() == "");
+}
+
+TEST_CASE("container: with the copy, a user's cron job runs on hosts with different group IDs") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("cron", "cron"));
+  Sandbox sandbox(kGroupMember);
+  const NightlyZones zones;
+  const std::map<std::string, std::string> night_by_group{{"1001", zones.first_night()},
+                                                          {"1002", zones.second_night()}};
+
+  // The sandbox represents each host in turn, so that they share the server.
+  for (const auto& [group, night] : night_by_group) {
+    run_on_host(sandbox, "rm -rf /etc/redlock-run-*; chgrp " + group + " /etc/redlock-run.conf");
+    Run container =
+        container_with_copy(sandbox, nightly_cron(sandbox, night, "web" + group)).start();
+
+    container.run_until([&] { return !sandbox.ran().empty() || !sandbox.mail().empty(); });
+    REQUIRE_MESSAGE(sandbox.ran() == "backup: backup\n", sandbox.mail());
+    container.run_until([&] { return !sandbox.server().exists("lock:backup"); });
+    sandbox.remove("/srv/ran");
   }
-  SUBCASE("with the recipe") {
-    build_image(value_in(recipe("Cron in containers", "RUN "), "RUN "));
-    container.start().run_until([&] { return !sandbox.ran().empty() || !sandbox.mail().empty(); });
-    CHECK_MESSAGE(sandbox.ran() == "backup: backup\n", sandbox.mail());
-  }
+}
+
+TEST_CASE(
+    "container: the copy for cron stays private on the host, can be updated, and is removed") {
+  SKIP_UNLESS(is_privileged());
+  const Sandbox sandbox("root");
+  const std::vector<std::string> read_as_nobody{"setpriv",       "--reuid=65534",
+                                                "--regid=65534", "--clear-groups",
+                                                "cat",           "/etc/redlock-run.conf"};
+  const auto check_copy = [&](const std::string& password) {
+    CHECK(contains(container_with_copy(sandbox, read_as_nobody).run().out, password));
+
+    const std::vector<std::string> files =
+        lines_of(run_on_host(sandbox, "grep -rl " + password + " /etc/redlock-run*"));
+    CHECK(files.size() == 2);
+    const ProcessResult on_host =
+        Launch(read_as_nobody).args(files).under(sandbox.command_prefix()).run();
+    CHECK_EXIT(on_host, exit_with(1));
+    CHECK(on_host.out == "");
+  };
+
+  check_copy(sandbox.password());
+  run_on_host(sandbox, line_in(code_block(kServersPage, "Rotate a password", "sed -i"), "sed -i"));
+  check_copy("a-new-password");
+
+  run_on_host(sandbox, "groupdel() { :; }\n" + code_block(kInstallPage, "Uninstall", "groupdel"));
+  CHECK(run_on_host(sandbox, "find /etc -name 'redlock-run*'") == "");
 }
 
 TEST_CASE("container: a job that runs as another user cannot read the password") {
