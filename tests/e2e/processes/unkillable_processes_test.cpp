@@ -31,11 +31,14 @@ struct StuckJob {
   TempDir dir;
   FrozenDisk disk;
   std::string log = dir.file("log");
-  std::string go = dir.file("go");
 
+  /// The disk is frozen first, so that the job blocks without any further step of the test. On a
+  /// busy machine, --max-run could expire before such a step.
   Run start(const std::vector<std::string>& options) {
+    disk.freeze();
+
     Run run = probe_job(server, options,
-                        {"spawn", "deaf", log, "first", "enter", log, "first", "await", go, "touch",
+                        {"spawn", "deaf", log, "first", "enter", log, "first", "touch",
                          disk.file("written")})
                   .under(disk.command_prefix())
                   .start();
@@ -43,11 +46,13 @@ struct StuckJob {
     return run;
   }
 
-  /// Makes COMMAND block, and returns its pid.
-  pid_t hang(const Run& run) {
-    const pid_t command = run.command();
-    disk.freeze();
-    touch(go);
+  /// Waits until COMMAND has blocked, and returns its pid.
+  pid_t blocked_command() const {
+    const JobLog records = read_log(log);
+    const auto entry = std::ranges::find(records, "enter", &JobRecord::what);
+    REQUIRE(entry != records.end());
+
+    const pid_t command = entry->pid;
     REQUIRE(wait_until([command] { return is_uninterruptible(command); }));
     return command;
   }
@@ -72,8 +77,8 @@ struct StuckJob {
 TEST_CASE("an unkillable process is reported with status 123, and the lock is left to expire") {
   SKIP_UNLESS(can_mount_image());
   StuckJob job;
-  Run run = job.start({"--ttl", "6s", "--max-run", "1500ms", "-k", "0"});
-  const pid_t command = job.hang(run);
+  Run run = job.start({"--ttl", "6s", "--max-run", "3s", "-k", "0"});
+  const pid_t command = job.blocked_command();
   job.check_stuck(run.wait(), command);
   // The lock is neither renewed nor released.
   const long long left = job.server.pttl(kJobKey);
@@ -93,7 +98,7 @@ TEST_CASE("after a lost lease or a killed guard, only the unkillable process sur
     StuckJob job;
     Run run = job.start({"--ttl", "2s", "-k", "100ms"});
     const pid_t guard = run.guard();
-    const pid_t command = job.hang(run);
+    const pid_t command = job.blocked_command();
     if (guard_dies) {
       ::kill(guard, SIGKILL);
     } else {
@@ -113,9 +118,10 @@ bool has_raised_priority(pid_t pid) {
 TEST_CASE("a blocked process that unblocks before the deadline is killed normally") {
   SKIP_UNLESS(can_mount_image());
   StuckJob job;
-  Run run = job.start({"--ttl", "6s", "--max-run", "1500ms", "-k", "0"});
+  // The margin postpones the deadline, so that even a slow test thaws the disk before it.
+  Run run = job.start({"--ttl", "1h", "--kill-margin", "1m", "--max-run", "3s", "-k", "0"});
   const pid_t guard = run.guard();
-  const pid_t command = job.hang(run);
+  const pid_t command = job.blocked_command();
   REQUIRE(wait_until([&] { return !is_running(job.unblocked_child(command)); }));
   // The guard raises its own priority to kill the job; COMMAND's priority is unchanged.
   CHECK(has_raised_priority(guard));
