@@ -2,6 +2,7 @@
 #include <doctest/doctest.h>
 #include <signal.h>
 
+#include <algorithm>
 #include <fstream>
 
 #include "support/job_log.h"
@@ -31,10 +32,18 @@ TEST_CASE("as session leader, the runner forwards a hangup and releases the lock
   CHECK(only_records_left(server));
 }
 
+bool is_asleep(pid_t pid) {
+  const auto stat = process_stat(pid);
+  return stat && stat->state == 'S';
+}
+
 TEST_CASE("Ctrl-C and Ctrl-Z reach a COMMAND that has its own process group") {
   check_same_transcript([](ShellSession& user) {
     user.enter("$L timeout 100 $P touch $D/in await $D/never");
     user.wait_for([&] { return exists(user.file("in")); });
+    // Until timeout(1) has returned from fork(), SIGINT makes it exit with 130 instead of dying of
+    // the signal, and the shell then prints no newline. It sleeps only after that call.
+    user.wait_for([&] { return std::ranges::any_of(user.processes("timeout"), is_asleep); });
     user.type(kCtrlC);
     user.expect_prompt(130);
   });
