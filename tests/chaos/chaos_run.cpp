@@ -124,16 +124,9 @@ void ChaosRun::stop_all() {
                         [](const auto& contender) { return contender->is_running(); });
   };
   await("at shutdown, a run did not exit", all_ended, 2 * kAcquireTimeout);
-  // A wait queue entry created by a late request remains until the next release, or for three
-  // minutes, and a server below the minimum uptime receives no release.
-  const std::int64_t all_vote_at = *std::max_element(eligible_at_.begin(), eligible_at_.end());
-  await(
-      "a server did not reach --min-uptime", [=] { return test::boottime_ns() >= all_vote_at; },
-      kAcquireTimeout);
-  const test::ProcessResult last =
-      test::redlock(quorum_, run_arguments({"job", "true"})).run(kAcquireTimeout);
-  if (last.termination != test::exit_with(0))
-    failures_.push_back("the final run: " + last.termination + last.err);
+
+  release_on_all_servers();
+
   // The key of a killed run remains until its TTL expires.
   if (!run_until([this] { return quorum_.keys_left().empty(); }, 2 * kTtl)) {
     failures_.push_back("keys remained after shutdown:" + quorum_.keys_left());
@@ -144,6 +137,29 @@ void ChaosRun::stop_all() {
                         [](const test::JobRecord& stamp) { return test::is_running(stamp.pid); });
   };
   await("at shutdown, a job process did not exit", all_dead, kTtl);
+}
+
+/// The wait queue entry of a killed or disconnected run, or of a late request, remains until the
+/// next release on that server, or for three minutes. A short run would miss a server that is below
+/// the minimum uptime or still has the key of an earlier run, because a majority is enough. The
+/// final run therefore continues until every server has its key.
+void ChaosRun::release_on_all_servers() {
+  const std::string started = dir_.file("started");
+  const std::string finish = dir_.file("finish");
+  test::Run last =
+      test::probe_job(quorum_, run_arguments({}), {"touch", started, "await", finish}).start();
+
+  const auto holds_all = [&] {
+    if (!test::exists(started)) return false;
+    const std::string token = quorum_.majority_value(test::kJobKey);
+    return !token.empty() && quorum_.count(test::kJobKey, token) == kServers;
+  };
+  await("the final run did not set its key on every server", holds_all, kAcquireTimeout);
+
+  test::touch(finish);
+  const test::ProcessResult& result = last.wait(kAcquireTimeout);
+  if (result.termination != test::exit_with(0))
+    failures_.push_back("the final run: " + result.termination + result.err);
 }
 
 std::vector<std::string> ChaosRun::violations() const {

@@ -51,6 +51,7 @@ class ChaosRun {
   void inject();
   void check_recovery();
   void stop_all();
+  void release_on_all_servers();
   /// Drives the contenders for `span`, or until `condition` holds; false on timeout.
   void run_for(test::milliseconds span);
   bool run_until(const std::function<bool()>& condition, test::milliseconds timeout);
