@@ -21,6 +21,7 @@
 #include <vector>
 
 #include "e2e/compatibility/differential/comparison.h"
+#include "e2e/compatibility/differential/failure_after_success.h"
 #include "support/phrases.h"
 
 namespace redlock::test::differential {
@@ -176,7 +177,37 @@ inline std::vector<Intended> intended_since_130() {
 /// The differences that 1.3.0 has introduced.
 inline std::vector<Intended> intended_since_120() {
   const Setting long_timeout{"--connect-timeout", "1h"};
+  const auto failure = [](const char* name) {
+    return Step{{{"--schedule", daily_schedule()}}, name, {"./job", "exit 1"}};
+  };
   return {
+      {"1.1.0"_v,
+       "1.2.0"_v,
+       "a scheduled run that fails after a manual success makes the job overdue",
+       [](Comparison& c) {
+         if (c.step.has_any({"--history", "--status"}) && follows_failure_after_success(c))
+           allow_overdue(c, c.previous->name);
+       },
+       {.oldest = "1.1.0"_v,
+        .jobs = {{"a", Past::succeeded, "1.1.0"_v},
+                 {"b", Past::recovered, "1.1.0"_v},
+                 {"c", Past::id_done, "1.1.0"_v},
+                 {"d", Past::succeeded, "1.1.0"_v},
+                 {"e", Past::succeeded, "1.1.0"_v},
+                 {"f", Past::succeeded, "1.1.0"_v}},
+        .steps = {failure("a"),
+                  {{{"--history"}}},
+                  failure("b"),
+                  {{{"--history"}}, "b"},
+                  failure("c"),
+                  {{{"--status"}}, "c"},
+                  failure("d"),
+                  {{{"--history"}, {"--overdue", "15m"}}, "d"},
+                  failure("e"),
+                  {{{"--history"}, {"--overdue", "15m"}, {"--json"}}, "e"},
+                  failure("f"),
+                  {{{"--history"}, {"--metrics-file", "metrics.prom"}}, "f"}}}},
+
       {"1.1.0"_v,
        "1.2.0"_v,
        "--on-error run stops waiting for the servers in time to start COMMAND",

@@ -109,6 +109,12 @@ struct Job {
   }
   bool has_died() const { return was_held() && days_ago > 0; }
   bool has_record() const { return past >= Past::scheduled_done && past <= Past::id_failed; }
+  /// The job has succeeded since the last time of each schedule.
+  bool has_just_succeeded() const {
+    constexpr Past kSuccesses[] = {Past::succeeded,      Past::recovered, Past::cooldown,
+                                   Past::scheduled_done, Past::id_done,   Past::paused_by_glob};
+    return days_ago == 0 && std::ranges::count(kSuccesses, past) > 0;
+  }
   /// The job has not succeeded for a scheduled time that has passed.
   bool is_behind() const {
     const bool has_schedule = past >= Past::scheduled_done && past <= Past::scheduled_held;
