@@ -1,5 +1,5 @@
 // Runs the commands of the container, migration and Kubernetes recipes, without a container engine.
-// scripts/try-container checks the lines that build the image and copy from it.
+// scripts/try-container builds the image, and runs the container recipes with Podman.
 #include <doctest/doctest.h>
 #include <signal.h>
 
@@ -78,10 +78,12 @@ TEST_CASE("container: one of two replicas runs, and the other takes over when it
   const std::string dockerfile = recipe("Container image", "ENTRYPOINT ");
   sandbox.install_stub("/usr/local/bin/docker");
   CHECK_EXIT(sandbox.shell(recipe("Container image", "--group-add")).run(), exit_with(0));
-  const std::string group = value_in(sandbox.ran(),
-                                     "no lock: docker [run] [-v] "
-                                     "[/etc/redlock-run.conf:/etc/redlock-run.conf:ro] "
-                                     "[--group-add] [");
+  // If the file is missing, Docker refuses --mount, whereas -v creates a directory in its place.
+  const std::string group =
+      value_in(sandbox.ran(),
+               "no lock: docker [run] [--mount] "
+               "[type=bind,src=/etc/redlock-run.conf,dst=/etc/redlock-run.conf,ro] "
+               "[--group-add] [");
   sandbox.remove("/srv/ran");
 
   // The image's user can read the configuration file only through the added group.
@@ -178,12 +180,15 @@ TEST_CASE("container: a cron job writes to the container's log through /proc/1/f
   CHECK_MESSAGE(container.out() == "the job has run\n", sandbox.mail());
 }
 
-/// Runs `commands`, which must all succeed, as root on the host. `docker` prints its arguments, one
-/// on each line. Returns the output.
+/// Runs `commands`, which must all succeed, as root on the host, with the sandbox's user as $USER.
+/// `docker` prints its arguments, one on each line. Returns the output.
 std::string run_on_host(const Sandbox& sandbox, const std::string& commands) {
   const std::string functions = "sudo() { \"$@\"; }\ndocker() { printf '%s\\n' \"$@\"; }\n";
-  const ProcessResult result =
-      Launch({"sh", "-ec", functions + commands}).umask(077).under(sandbox.command_prefix()).run();
+  const ProcessResult result = Launch({"sh", "-ec", functions + commands})
+                                   .env("USER", sandbox.user())
+                                   .umask(077)
+                                   .under(sandbox.command_prefix())
+                                   .run();
   CHECK_EXIT(result, exit_with(0));
   return result.out;
 }
@@ -269,6 +274,19 @@ TEST_CASE(
 
   run_on_host(sandbox, "groupdel() { :; }\n" + code_block(kInstallPage, "Uninstall", "groupdel"));
   CHECK(run_on_host(sandbox, "find /etc -name 'redlock-run*'") == "");
+}
+
+TEST_CASE("container: the user of a rootless engine can reach the copy without any group") {
+  SKIP_UNLESS(is_privileged());
+  const Sandbox sandbox(kGroupMember);
+  run_on_host(sandbox, recipe("Cron in containers", "docker run"));
+
+  const ProcessResult result =
+      Launch({"setpriv", "--reuid", sandbox.user(), "--regid=65534", "--clear-groups", "cat",
+              "/etc/redlock-run-cron/redlock-run.conf"})
+          .under(sandbox.command_prefix())
+          .run();
+  CHECK_MESSAGE(contains(result.out, sandbox.password()), result.err);
 }
 
 TEST_CASE("container: a job that runs as another user cannot read the password") {
