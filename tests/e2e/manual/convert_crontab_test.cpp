@@ -376,6 +376,28 @@ TEST_CASE("conversion: with --, a host that lacks the program leaves the run to 
   CHECK_SAFETY(fleet.sandbox.ran() == "7 web2\n");
 }
 
+TEST_CASE("conversion: if SHELL always exits with 0, only -- sh -c records the job's failure") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("cron", "cron"));
+  CronFleet fleet;
+  fleet.write_job("backup", "", "exit 3");
+  fleet.sandbox.write("/usr/local/bin/crabsh", "#!/bin/sh\n/bin/sh \"$@\"\nexit 0\n", 0755);
+  const std::string lines =
+      "SHELL=/usr/local/bin/crabsh\n" + conversion("Convert a crontab", " backup -c ");
+  const std::string advice =
+      code_span(kConvertPage, "Does status 0 mean that the work is done?", "sh -c");
+
+  fleet.run({"web1"}, lines);
+  CHECK(fleet.alarms() == "");
+
+  fleet.begin_night(8);
+  fleet.run({"web1"}, replace_all(lines, " -c ", " " + advice + " "));
+  const std::string alarms = fleet.alarms();
+  CHECK(alarms.starts_with("backup: overdue by"));
+  CHECK_MESSAGE(contains(alarms, "exit status 3"), alarms);
+  CHECK_SAFETY(fleet.sandbox.ran() == "7 web1\n8 web1\n");
+}
+
 TEST_CASE("conversion: with its own prefix, staging does not take the run from production") {
   SKIP_UNLESS(is_privileged());
   SKIP_UNLESS(has_program("cron", "cron"));

@@ -244,6 +244,31 @@ TEST_CASE("questions: staging takes the run of production, unless it has its own
   CHECK(run("separate", "lock:").out == "ran\n");
 }
 
+TEST_CASE("questions: another prefix protects a job from an application that deletes lock:*") {
+  RedisServer server;
+  const TempDir dir;
+  const std::string heading = "Can I use the Redis server of my application?";
+  const auto run_during_reset = [&](const std::string& config) {
+    Run run = redlock(server, {"--config", dir.write("config", config), "job", "-c",
+                               "echo started; until [ -e $GO ]; do sleep 0.02; done; rm $GO"})
+                  .env("GO", dir.file("go"))
+                  .start();
+    run.run_until([&run] { return !run.out().empty(); });
+
+    for (const std::string& key : server.keys()) {
+      if (key.starts_with("lock:")) server.command({"DEL", key});
+    }
+    dir.write("go", "");
+    return run.wait();
+  };
+
+  const ProcessResult result =
+      run_during_reset(code_span(kTroubleshootingPage, heading, "prefix = "));
+  CHECK_EXIT(result, exit_with(0));
+  CHECK(result.err == "");
+  CHECK(contains(run_during_reset("").err, "lost"));
+}
+
 TEST_CASE("questions: the monitor misses a job that succeeds only every third time") {
   RedisServer server;
   VirtualTime time(server);
