@@ -6,6 +6,7 @@
 #   chaos         fault injection, contenders and invariant checks
 #   clients       other lock clients and a reference cron matcher, run by tests and scripts/bench
 #   preload       LD_PRELOAD replacements for C library functions
+#   podman        the container recipes on a real engine; see scripts/try-container
 #   fuzz          fuzz targets and their seeds; see scripts/fuzz
 #   bench         programs for scripts/bench, built by target `bench`
 
