@@ -391,7 +391,7 @@ TEST_CASE("conversion: if SHELL always exits with 0, only -- sh -c records the j
   CHECK(fleet.alarms() == "");
 
   fleet.begin_night(8);
-  fleet.run({"web1"}, replace_all(lines, " -c ", " " + advice + " "));
+  fleet.run({"web1"}, replace_all(lines, "backup -c", replace_all(advice, "NAME", "backup")));
   const std::string alarms = fleet.alarms();
   CHECK(alarms.starts_with("backup: overdue by"));
   CHECK_MESSAGE(contains(alarms, "exit status 3"), alarms);
