@@ -21,7 +21,7 @@
 #include <vector>
 
 #include "e2e/compatibility/differential/comparison.h"
-#include "e2e/compatibility/differential/failure_after_success.h"
+#include "e2e/compatibility/differential/overdue_corrections.h"
 #include "support/phrases.h"
 
 namespace redlock::test::differential {
@@ -151,6 +151,20 @@ inline std::vector<Intended> intended_since_110() {
            c.allow_anything();
        },
        {.steps = {{{{"--max-delay", "300", Form::variable}}, "job", {"./job"}}}}},
+
+      {"1.1.0"_v,
+       "1.1.0"_v,
+       "a failed job stays overdue if its occurrence is forgotten",
+       [](Comparison& c) {
+         if (c.previous == nullptr || !c.previous->has("--forget")) return;
+         const Job* job = c.scenario.job(c.previous->name);
+         if (c.previous->has("--schedule") && job != nullptr && job->past == Past::scheduled_failed)
+           allow_overdue(c);
+       },
+       {.oldest = "1.1.0"_v,
+        .jobs = {{"job", Past::scheduled_failed, "1.1.0"_v}},
+        .steps = {{{{"--forget"}, {"--yes"}, {"--schedule", daily_schedule()}}, "job"},
+                  {{{"--history"}}, "job"}}}},
   };
 }
 
@@ -185,8 +199,7 @@ inline std::vector<Intended> intended_since_120() {
        "1.2.0"_v,
        "a scheduled run that fails after a manual success makes the job overdue",
        [](Comparison& c) {
-         if (c.step.has_any({"--history", "--status"}) && follows_failure_after_success(c))
-           allow_overdue(c, c.previous->name);
+         if (follows_failure_after_success(c)) allow_overdue(c);
        },
        {.oldest = "1.1.0"_v,
         .jobs = {{"a", Past::succeeded, "1.1.0"_v},
@@ -194,19 +207,22 @@ inline std::vector<Intended> intended_since_120() {
                  {"c", Past::id_done, "1.1.0"_v},
                  {"d", Past::succeeded, "1.1.0"_v},
                  {"e", Past::succeeded, "1.1.0"_v},
-                 {"f", Past::succeeded, "1.1.0"_v}},
+                 {"f", Past::succeeded, "1.1.0"_v},
+                 {"g", Past::succeeded, "1.1.0"_v}},
         .steps = {failure("a"),
                   {{{"--history"}}},
                   failure("b"),
                   {{{"--history"}}, "b"},
                   failure("c"),
-                  {{{"--status"}}, "c"},
+                  {{{"--status"}, {"--overdue", "15m", Form::variable}}, "c"},
                   failure("d"),
                   {{{"--history"}, {"--overdue", "15m"}}, "d"},
                   failure("e"),
                   {{{"--history"}, {"--overdue", "15m"}, {"--json"}}, "e"},
                   failure("f"),
-                  {{{"--history"}, {"--metrics-file", "metrics.prom"}}, "f"}}}},
+                  {{{"--history"}, {"--metrics-file", "metrics.prom"}}, "f"},
+                  failure("g"),
+                  {{{"--history"}, {"--overdue", "5d"}}, "g"}}}},
 
       {"1.1.0"_v,
        "1.2.0"_v,
