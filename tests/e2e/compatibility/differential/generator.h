@@ -41,7 +41,7 @@ class Generator {
     // Without a quorum, it is a race whether a holder is noticed before --on-error applies.
     if (scenario.servers == Servers::two_of_three_down && first.has("--on-error"))
       scenario.jobs.clear();
-    scenario.steps.push_back(first);
+    add_step(scenario, first);
     // A step can end before its last request has reached a minority of the servers, so the state
     // that it leaves is deterministic only with one server.
     if (scenario.servers != Servers::one || only_reads) return scenario;
@@ -49,9 +49,9 @@ class Generator {
     if (first.has("--slots") && first.has_any({"--min-hold", "--once-per"})) return scenario;
     // The next step shows what the first one has stored.
     if (!has_holder && chance(15)) {
-      scenario.steps.push_back(first);
+      add_step(scenario, first);
     } else if (chance(70)) {
-      scenario.steps.push_back(chance(25) ? run(name, false) : inspection(name));
+      add_step(scenario, chance(25) ? run(name, false) : inspection(name));
     }
     return scenario;
   }
@@ -110,6 +110,16 @@ class Generator {
   template <class T>
   T pick(std::initializer_list<T> items) {
     return pick(std::vector<T>(items));
+  }
+
+  static void add_step(Scenario& scenario, const Step& step) {
+    // A run reports a dead holder only if it gets the same slot, which is random.
+    if (step.is_run() && step.has("--slots") && step.has("--quiet")) {
+      std::erase_if(scenario.jobs, [&step](const Job& job) {
+        return job.name == step.name && job.past == Past::slot_held && job.has_died();
+      });
+    }
+    scenario.steps.push_back(step);
   }
 
   Servers servers() {
