@@ -328,6 +328,7 @@ inline std::vector<Intended> intended_for_pauses() {
        [](Comparison& c) {
          const Job* job = c.scenario.job(c.step.name);
          const bool is_unknown = job == nullptr || job->past == Past::paused ||
+                                 (job->past == Past::foreign_key && c.step.has("--slots")) ||
                                  c.step.has("--prefix") ||
                                  (c.previous != nullptr && c.previous->has("--forget"));
          if (is_unknown && c.step.has_any({"--pause", "--resume", "--break", "--forget"}))
@@ -576,6 +577,18 @@ inline std::vector<Intended> intended_since_100() {
        {.oldest = "1.0.0"_v,
         .jobs = {{"job", Past::foreign_key}},
         .steps = {{{{"--schedule", daily_schedule()}}, "job", {"./job"}}, {{{"--history"}}}}}},
+
+      {"1.0.0"_v,
+       "1.0.0"_v,
+       "with --slots, --list no longer omits the occurrence of a holder without a slot",
+       [](Comparison& c) {
+         if (c.step.has("--list") && c.step.has("--slots") &&
+             !any_contains(c.old.output, "OCCURRENCE") && any_contains(c.now.output, "OCCURRENCE"))
+           c.old.output = c.now.output;
+       },
+       {.oldest = "1.0.0"_v,
+        .jobs = {{"job", Past::scheduled_held, "1.0.0"_v}},
+        .steps = {{{{"--list"}, {"--slots", "2", Form::variable}}}}}},
 
       {"1.0.0"_v,
        "1.0.0"_v,
