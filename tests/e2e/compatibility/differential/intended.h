@@ -188,6 +188,13 @@ inline std::vector<Intended> intended_since_130() {
   };
 }
 
+/// True if --max-delay has passed when `step` starts, or passes during a long outage.
+inline bool passes_max_delay(const Step& step) {
+  return step.has_value("--max-delay", {kEndsSoon}) ||
+         (step.has_value("--schedule", {daily_schedule()}) &&
+          step.has_value("--max-delay", {"10m"}));
+}
+
 /// The differences that 1.3.0 has introduced.
 inline std::vector<Intended> intended_since_120() {
   const Setting long_timeout{"--connect-timeout", "1h"};
@@ -249,7 +256,12 @@ inline std::vector<Intended> intended_since_120() {
          if (!c.scenario.outage || !c.step.has_value("--connect-timeout", {"inf"})) return;
          if (c.step.has("--wait") && !c.step.has("--schedule")) return;
          const bool has_given_up = c.has_release_given_up() || c.old.status == exit_with(69);
-         if (has_given_up && c.has_outlasted_outage()) c.allow_anything();
+         if (has_given_up && c.has_outlasted_outage()) return c.allow_anything();
+
+         // A run that is past --max-delay now retries too, but only for the default time.
+         if (passes_max_delay(c.step) && c.old.end == End::at_once &&
+             c.now.end == End::after_waiting)
+           c.old.end = c.now.end;
        },
        {.oldest = "1.1.0"_v,
         .outage = Outage{},
@@ -274,8 +286,7 @@ inline std::vector<Intended> intended_since_120() {
        "1.2.0"_v,
        "a run that is past --max-delay waits for a silent server no longer than by default",
        [](Comparison& c) {
-         if (c.step.has_value("--schedule", {daily_schedule()}) &&
-             c.step.has_value("--max-delay", {"10m"}) && c.step.has("--connect-timeout") &&
+         if (passes_max_delay(c.step) && c.step.has("--connect-timeout") &&
              c.old.end == End::still_waiting && c.now.end == End::after_waiting && !c.now.ran)
            c.allow_anything();
        },
