@@ -193,6 +193,11 @@ TEST_CASE("mixed versions run a --once-per job once in each of 60 periods, as --
       const Version version = (host + minute) % 2 == 0 ? "0.1.0"_v : kThisVersion;
       const std::string name = version == "0.1.0"_v ? "released" : "current";
       hosts.push_back(job(version, quorum, {"--once-per", "1m"}, {"enter", log, name}).start());
+
+      // On a busy machine, one version can win every race. So in every fifth minute, the first host
+      // has the lock before the others start.
+      if (host == 0 && minute % 5 == 0)
+        REQUIRE(wait_until([&quorum] { return quorum[0].exists(kJobKey); }));
     }
     std::size_t ran = 0;
     for (Run& host : hosts) {
@@ -217,8 +222,8 @@ TEST_CASE("mixed versions run a --once-per job once in each of 60 periods, as --
   const JobLog runs = read_log(log);
   CHECK(runs.size() == 60);
   CHECK(fencing_violation(runs).empty());
-  CHECK(count(runs, "enter", "released") > 0);
-  CHECK(count(runs, "enter", "current") > 0);
+  CHECK(count(runs, "enter", "released") >= 6);
+  CHECK(count(runs, "enter", "current") >= 6);
 }
 
 TEST_CASE("a format 1 run is listed as not recorded, and --within raises no false alarm") {
