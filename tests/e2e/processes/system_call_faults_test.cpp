@@ -195,9 +195,17 @@ TEST_CASE("a runner stopped at any startup system call runs COMMAND after it res
     for (std::size_t i = 0; i < runs.size(); ++i) {
       CAPTURE(steps[first + i].name);
       CAPTURE(steps[first + i].occurrence);
-      runs[i].signal(SIGCONT);
-      CHECK_EXIT(runs[i].wait(), exit_with(0));
-      CHECK(exists(dir.file(std::to_string(first + i))));
+      Run& run = runs[i];
+      const std::string number = std::to_string(first + i);
+      const auto has_stopped = [&] {
+        return contains(read_file(dir.file("log" + number)), "--- stopped by SIGSTOP");
+      };
+
+      // CONT has no effect before the stop. The run ends without one if its step does not occur.
+      REQUIRE(wait_until([&] { return has_stopped() || run.ended(); }));
+      if (!run.ended()) run.signal(SIGCONT);
+      CHECK_EXIT(run.wait(), exit_with(0));
+      CHECK(exists(dir.file(number)));
     }
   }
   CHECK(only_records_left(server));
