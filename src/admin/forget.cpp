@@ -68,6 +68,24 @@ class ForgetUpdate : public WritePipeline {
   }
 };
 
+/// Reads the job. With --slots N, its status shows only those slots, although any holder prevents
+/// --forget. If there is a holder outside them, the job is therefore read as without that option.
+job::Job read_job_to_forget(const config::Config& config, client::BatchClient& client) {
+  job::Job job = job::read_job(config, client);
+  // A server that has failed prevents --forget anyway, and would time out a second time.
+  if (!job.has_slots_option() || !job.problems.empty()) return job;
+
+  config::Config without_slots = config;
+  without_slots.lock.slot_keys = {config.lock.key};
+  job::Job whole_job = job::read_job(without_slots, client);
+
+  const auto is_hidden_holder = [&job](const job::Lock* lock) {
+    return lock->may_have_command() && (lock->slot == 0 || lock->slot > job.locks.size());
+  };
+  if (std::ranges::any_of(whole_job.all_locks(), is_hidden_holder)) return whole_job;
+  return job;
+}
+
 /// Returns the exit status: 0 if every server has replied and no run is active or about to be.
 int check_forgettable(const job::Job& job, Log& log) {
   if (const int code = job::require_all_servers(job.problems, job.server_count(), log); code != 0) {
@@ -110,7 +128,7 @@ int report_forget_errors(const std::list<ForgetUpdate>& updates, Log& log) {
 }  // namespace
 
 int forget_job(const config::Config& config, client::BatchClient& client, Log& log) {
-  job::Job job = job::read_job(config, client);
+  job::Job job = read_job_to_forget(config, client);
   if (!config.output.json) {
     inspect::print(inspect::status_text(job));
     inspect::print_line(job.name, inspect::last_run_text(job));
@@ -125,7 +143,7 @@ int forget_job(const config::Config& config, client::BatchClient& client, Log& l
   }
   if (code == 0 && !config.inspect.assume_yes) {
     // Reads again, because a run may have started during the prompt.
-    job = job::read_job(config, client);
+    job = read_job_to_forget(config, client);
     code = check_forgettable(job, log);
   }
 

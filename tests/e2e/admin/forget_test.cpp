@@ -75,6 +75,37 @@ TEST_CASE("--forget covers all slots without --slots") {
   check_unlisted({"-r", server.url()});
 }
 
+TEST_CASE("--forget with --slots shows the holder that causes its refusal") {
+  RedisServer server;
+  const OnceJob job(server);
+  const auto check_shown = [&job](const std::string& holder) {
+    const ProcessResult result = job.manage({"--forget", "--yes", "--slots", "2"});
+    CHECK_EXIT(result, exit_with(75));
+    CHECK_MESSAGE(contains(result.out, holder), result.out);
+    CHECK(contains(result.err, "the lock is held, so nothing was deleted"));
+  };
+
+  SUBCASE("a run in one of the slots") {
+    const Run run = job.hold({"--slots", "2"});
+    check_shown("job: 1 of 2 " + phrase::kSlotsHeld);
+  }
+  SUBCASE("a run without a slot") {
+    const Run run = job.hold({});
+    check_shown("job: " + phrase::kHeldBy);
+    CHECK(contains(job.manage({"--status", "--slots", "2"}).out, "0 of 2 " + phrase::kSlotsHeld));
+  }
+  SUBCASE("a run in a higher slot") {
+    for (const char* const key : {"lock:job#1", "lock:job#2"}) server.set(key, "taken");
+    const Run run = job.hold({"--slots", "3"});
+    server.command({"DEL", "lock:job#1", "lock:job#2"});
+    check_shown("job#3  " + phrase::kHeldBy);
+  }
+  SUBCASE("a holder that is not in the history") {
+    server.set(kJobKey, "taken");
+    check_shown("job: " + phrase::kHeldBy + "another program");
+  }
+}
+
 TEST_CASE("fencing tokens increase after --forget, even if they are ahead of the clock") {
   RedisServer server;
   const OnceJob job(server);

@@ -168,6 +168,35 @@ inline std::vector<Intended> intended_since_110() {
   };
 }
 
+/// Where --forget has shown only free slots, it may show the holder that causes its refusal.
+inline void allow_holder_outside_slots(Comparison& c) {
+  if (c.step.has("--forget") && c.step.has("--slots") && c.now.status == exit_with(75) &&
+      any_contains(c.old.output, ": 0 of ") && any_contains(c.now.output, phrase::kHeldBy))
+    c.old.output = c.now.output;
+}
+
+/// The differences that 1.4.16 has introduced.
+inline std::vector<Intended> intended_since_1415() {
+  const Step forget{{{"--forget"}, {"--yes"}, {"--slots", "2"}}, "job"};
+  return {
+      {"1.1.0"_v,
+       "1.4.15"_v,
+       "as in 1.0.0, --forget with --slots shows a run without a slot",
+       allow_holder_outside_slots,
+       {.oldest = "1.0.0"_v, .jobs = {{"job", Past::held, "1.0.0"_v}}, .steps = {forget}}},
+
+      {"1.0.0"_v,
+       "1.0.0"_v,
+       "--forget with --slots also shows a holder that is not in the history",
+       [](Comparison& c) {
+         const Job* job = c.scenario.job(c.step.name);
+         if (job != nullptr && (job->past == Past::foreign_key || job->writer == "0.1.0"_v))
+           allow_holder_outside_slots(c);
+       },
+       {.oldest = "1.0.0"_v, .jobs = {{"job", Past::foreign_key}}, .steps = {forget}}},
+  };
+}
+
 /// The differences that 1.4.0 has introduced.
 inline std::vector<Intended> intended_since_130() {
   return {
@@ -654,6 +683,18 @@ inline std::vector<Intended> intended_since_010() {
        },
        {.jobs = {{"job", Past::slot_held, "0.1.0b"_v}}, .steps = {{{{"--status"}}, "job"}}}},
 
+      {"0.1.0"_v,
+       "0.1.0b"_v,
+       "--status also shows a held slot if the lock itself is taken",
+       [](Comparison& c) {
+         const Job* job = c.scenario.job(c.step.name);
+         if (job == nullptr || job->past != Past::slot_held || !c.step.has("--status")) return;
+         c.allow_new_lines(": 1 slot held");
+         c.allow_new_lines("#<slot>  " + phrase::kHeldBy);
+       },
+       {.jobs = {{"job", Past::slot_held, "0.1.0b"_v}},
+        .steps = {{{{"--min-hold", "2h"}}, "job", {"./job"}}, {{{"--status"}}, "job"}}}},
+
       {"0.1.0b"_v,
        "0.1.0b"_v,
        "the history shows that a lock was broken",
@@ -788,8 +829,8 @@ inline std::vector<Intended> intended_since_010() {
 inline std::vector<Intended> intended_differences() {
   std::vector<Intended> all;
   for (const auto& part :
-       {intended_since_130(), intended_since_120(), intended_since_110(), intended_for_outages(),
-        intended_for_pauses(), intended_since_100(), intended_since_010()})
+       {intended_since_1415(), intended_since_130(), intended_since_120(), intended_since_110(),
+        intended_for_outages(), intended_for_pauses(), intended_since_100(), intended_since_010()})
     all.insert(all.end(), part.begin(), part.end());
   return all;
 }
