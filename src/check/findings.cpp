@@ -1,12 +1,13 @@
 #include "check/findings.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <chrono>
-#include <initializer_list>
 #include <set>
 #include <string_view>
+#include <vector>
 
 #include "base/duration.h"
 #include "base/printable.h"
@@ -28,6 +29,7 @@ constexpr const char* kConfigUnavailable =
     "settings)";
 constexpr const char* kEffectOfLoss =
     "a job can run again despite --schedule, --once-for, --once-per or --min-hold";
+constexpr const char* kSyncDuringRewrite = "no-appendfsync-on-rewrite no";
 /// A certificate that expires within this time is a warning.
 constexpr std::chrono::days kRenewalTime{14};
 
@@ -152,7 +154,7 @@ class ServerChecks {
 
   /// The last step of changing `settings`. They are not replicated, so a failover would undo a
   /// change on the master alone.
-  std::string keep(std::initializer_list<std::string_view> settings) const {
+  std::string keep(const std::vector<std::string_view>& settings) const {
     return keep_settings(facts_.info, settings) +
            (facts_.has_replicas() ? "\nDo the same on each replica" : "");
   }
@@ -162,18 +164,31 @@ class ServerChecks {
         text + (facts_.has_replicas() ? "; replicas are not checked" : ""));
   }
 
+  /// The settings with which the server syncs the AOF before each reply.
+  std::vector<std::string_view> fsync_settings() const {
+    if (facts_.skips_fsync_on_rewrite) return {"appendfsync always", kSyncDuringRewrite};
+    return {"appendfsync always"};
+  }
+
+  static std::string set_commands(const std::vector<std::string_view>& settings) {
+    return fmt::format("CONFIG SET {}", fmt::join(settings, ", then CONFIG SET "));
+  }
+
   /// The advice for enabling AOF. It uses CONFIG SET, because a server that first enables AOF at
   /// startup loads an empty AOF instead of its snapshot.
   std::string aof_remedy() const {
+    std::vector<std::string_view> settings = fsync_settings();
+    settings.insert(settings.begin(), "appendonly yes");
+
     return fmt::format(
         "Enable AOF in redis-cli, because enabling it only in the configuration can lose all data "
         "at the next start{}:\n"
-        "1. CONFIG SET appendfsync always\n"
+        "1. {}\n"
         "2. CONFIG SET appendonly yes\n"
         "3. repeat INFO persistence until it shows aof_rewrite_in_progress:0 and "
         "aof_rewrite_scheduled:0\n"
         "4. {}",
-        config_hint(), keep({"appendonly yes", "appendfsync always"}));
+        config_hint(), set_commands(fsync_settings()), keep(settings));
   }
 
   bool is_nearly_full() const {
@@ -220,25 +235,32 @@ class ServerChecks {
         "none, but memory is nearly full, and a full server cannot grant locks; raise maxmemory");
   }
 
-  /// With AOF, a crash of Redis alone loses nothing, but one of its host loses unsynced writes.
+  /// Warns that the AOF stays unsynced until the kernel writes it back. `cause` begins the text.
+  void warn_about_fsync(const char* cause, const std::vector<std::string_view>& remedy) {
+    add(Severity::warning, "persistence",
+        fmt::format("{} a crash of the server's host can lose about the last 30s of the AOF, and "
+                    "{}; run in redis-cli: {}, and {}",
+                    cause, kEffectOfLoss, set_commands(remedy), keep(remedy)));
+  }
+
+  /// A crash of the server's host loses the writes that are not synced. With everysec, a crash of
+  /// the server alone can lose them too, because Redis postpones write(2) during a slow sync.
   void check_fsync() {
-    if (facts_.fsync == "always")
-      return accept_setting("persistence", "AOF is enabled (appendonly)");
-    if (facts_.fsync == "everysec") {
-      return accept_setting(
-          "persistence",
-          "AOF is enabled, but a crash of the server's host can lose the last two seconds "
-          "(appendfsync everysec)");
-    }
-    if (facts_.fsync != "no") {
+    if (facts_.fsync == "no") return warn_about_fsync("appendfsync no:", fsync_settings());
+    if (facts_.fsync != "always" && facts_.fsync != "everysec") {
       return report_unchecked("persistence", "config|get",
                               "appendfsync, which decides how much of the AOF a crash can lose");
     }
+    if (facts_.skips_fsync_on_rewrite) {
+      return warn_about_fsync("no-appendfsync-on-rewrite yes: during a snapshot or AOF rewrite,",
+                              {kSyncDuringRewrite});
+    }
 
-    add(Severity::warning, "persistence",
-        fmt::format("appendfsync no: a crash of the server's host can lose about the last 30s of "
-                    "the AOF, and {}; run in redis-cli: CONFIG SET appendfsync always, and {}",
-                    kEffectOfLoss, keep({"appendfsync always"})));
+    if (facts_.fsync == "always")
+      return accept_setting("persistence", "AOF is enabled (appendonly)");
+    accept_setting("persistence",
+                   "AOF is enabled, but a crash of the server or its host can lose the last two "
+                   "seconds (appendfsync everysec)");
   }
 
   void check_persistence() {

@@ -34,6 +34,8 @@ struct ServerFacts {
   std::optional<std::string> snapshots;
   /// The setting appendfsync; empty if it could not be read.
   std::string fsync;
+  /// The setting no-appendfsync-on-rewrite; false, which is its default, if it could not be read.
+  bool skips_fsync_on_rewrite = false;
   /// Whether the server stores keys other than locks; nullopt if unknown.
   std::optional<bool> has_other_keys;
   /// The error for each tested command that failed, by its name in an ACL, such as `config|get`.

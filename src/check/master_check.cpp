@@ -80,6 +80,10 @@ MasterCheck::MasterCheck(const config::Config& config, LockKey scratch_key, std:
   probe("role", {"ROLE"}, [this](const Reply& reply) { on_role(reply); });
   probe_setting("save", [this](const std::string& value) { facts.snapshots = value; });
   probe_setting("appendfsync", [this](const std::string& value) { facts.fsync = value; });
+  // An error is ignored: a server can lack this setting, and the others have tested CONFIG GET.
+  send({"CONFIG", "GET", "no-appendfsync-on-rewrite"}, [this](const Reply& reply) {
+    facts.skips_fsync_on_rewrite = reply.elements.size() == 2 && reply.elements[1].text == "yes";
+  });
   probe_commands(/*with_queue=*/true);
 
   probe_keys(Access::lock, declare_keys(store::HistoryKey::none));

@@ -28,7 +28,7 @@ bool needs_cli_quotes(char c) {
 }
 
 std::string keep_settings(const redis::ServerInfo& info,
-                          std::initializer_list<std::string_view> settings) {
+                          const std::vector<std::string_view>& settings) {
   // The last value of a setting applies, and the command line is read after the file.
   const std::string file = info.field("config_file");
   if (file.empty()) {

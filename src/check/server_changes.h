@@ -6,9 +6,9 @@
 // `requirepass`.
 #pragma once
 
-#include <initializer_list>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "redis/server_info.h"
 
@@ -20,7 +20,7 @@ bool needs_cli_quotes(char c);
 /// How to keep `settings`, such as "appendonly yes", across a restart of the server with `info`.
 /// The result is a clause that ends with the settings, on lines of their own.
 std::string keep_settings(const redis::ServerInfo& info,
-                          std::initializer_list<std::string_view> settings);
+                          const std::vector<std::string_view>& settings);
 
 /// The command that gives `rules` to `user`, which is empty for the default user. It has a line of
 /// its own, which is not wrapped, because its first part would also be a valid command.

@@ -222,6 +222,22 @@ TEST_CASE("--check lists the steps that enable persistence, one per line") {
   CHECK(contains(check(server.url()).out, "OK    persistence"));
 }
 
+TEST_CASE("--check accepts a server that refuses to show only no-appendfsync-on-rewrite") {
+  RedisServer server({.arguments = {"--appendonly", "yes"}});
+  for (const char* const error :
+       {"ERR Unsupported CONFIG parameter", "NOPERM this user", "LOADING Redis is loading"}) {
+    const Gateway gateway(server.port(), [error](const Gateway::Command& command, bool) {
+      const bool is_refused = command.back() == "no-appendfsync-on-rewrite";
+      return is_refused ? Gateway::failing_command(error) : command;
+    });
+    const ProcessResult result = check(gateway.url());
+    INFO(result.out);
+    CHECK_EXIT(result, exit_with(0));
+    CHECK(contains(result.out, "OK    persistence"));
+    CHECK(!contains(result.out, "CONFIG"));
+  }
+}
+
 TEST_CASE("--check warns about eviction, missing persistence and low memory, with a remedy") {
   RedisServer server({.arguments = {"--maxmemory", "50mb", "--maxmemory-policy", "allkeys-lru"}});
   const ProcessResult result = check(server.url());

@@ -212,6 +212,24 @@ TEST_CASE("the advice of --check for appendfsync survives a restart") {
   CHECK(server.enter("CONFIG GET appendfsync") == "appendfsync\nalways\n");
 }
 
+TEST_CASE("with no-appendfsync-on-rewrite, the advice of --check leaves no warning") {
+  for (const Lines& others :
+       {Lines{"appendonly yes", "appendfsync always"}, Lines{"appendonly yes", "appendfsync no"},
+        Lines{"appendonly yes", "appendfsync everysec"}, Lines{"appendonly no"}}) {
+    CAPTURE(others);
+    Lines settings = others;
+    settings.emplace_back("no-appendfsync-on-rewrite yes");
+    Server server(SetUp::file, "secret", settings);
+
+    follow_settings(server, advice(server.url(), "persistence"));
+    CHECK(advice(server.url(), "persistence") == "");
+
+    server.restart();
+    CHECK(advice(server.url(), "persistence") == "");
+    CHECK(server.enter("CONFIG GET no-appendfsync-on-rewrite").ends_with("\nno\n"));
+  }
+}
+
 TEST_CASE("the permissions that --check advises survive a restart") {
   Server server(each_set_up(), "secret",
                 {"appendonly yes", "user cron on >pw ~* &* +@all -select -set"});

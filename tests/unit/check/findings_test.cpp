@@ -1,5 +1,6 @@
 #include <doctest/doctest.h>
 
+#include <algorithm>
 #include <map>
 #include <optional>
 #include <string>
@@ -90,6 +91,9 @@ TEST_CASE("each fault produces exactly one finding") {
                },
                "certificate: one expires in 3 days"},
            Row{"fsync", [](ServerFacts& f) { f.fsync = "no"; }, "persistence: appendfsync no"},
+           Row{"no fsync during a rewrite", [](ServerFacts& f) { f.skips_fsync_on_rewrite = true; },
+               "persistence: no-appendfsync-on-rewrite yes: during a snapshot or AOF rewrite, a "
+               "crash of the server's host can lose"},
            Row{"unknown fsync", [](ServerFacts& f) { f.fsync = ""; },
                "persistence: CONFIG GET is not supported: cannot check appendfsync"},
            Row{"clock", [](ServerFacts& f) { f.ahead = Duration::seconds(-90); },
@@ -106,6 +110,17 @@ TEST_CASE("each fault produces exactly one finding") {
     REQUIRE(found.size() == 1);
     CHECK_MESSAGE(found[0].starts_with(row.begins), found[0]);
   }
+}
+
+TEST_CASE("appendfsync everysec is no warning, although a crash of the server can lose writes") {
+  ServerFacts facts = good_server();
+  facts.fsync = "everysec";
+  CHECK(faults(facts).empty());
+
+  const std::vector<Finding> findings = findings_of(facts, default_config(), kNow);
+  const auto persistence = std::ranges::find(findings, "persistence", &Finding::category);
+  REQUIRE(persistence != findings.end());
+  CHECK(test::contains(persistence->text, "a crash of the server or its host can lose"));
 }
 
 TEST_CASE("missing persistence is a warning even if --min-uptime covers the ttl") {
