@@ -1,9 +1,10 @@
-// scripts/setup, and the scripts that call it, on systems where it cannot install the dependencies.
+// scripts/setup, and the scripts that call it, with stubs in place of apt and the build tools.
 #include <doctest/doctest.h>
 
 #include <filesystem>
 #include <regex>
 #include <string>
+#include <vector>
 
 #include "support/launch.h"
 #include "support/requirements.h"
@@ -29,7 +30,7 @@ class SystemWithoutApt {
                    .cwd(dir_.path())
                    .run(),
                exit_with(0));
-    // scripts/setup would use these on a file in /usr/sbin.
+    // scripts/setup would use these on files in /etc and /usr/sbin.
     stub("bin/tee", "while read -r _; do :; done");
     stub("bin/chmod", "");
     stub("bin/rm", "");
@@ -51,6 +52,12 @@ class SystemWithoutApt {
  private:
   TempDir dir_;
 };
+
+/// Command prefix that runs a program as root, with `file` in place of /etc/os-release.
+std::vector<std::string> with_os_release(const std::string& file) {
+  const std::string mount = R"(mount --bind "$0" /etc/os-release && exec "$@")";
+  return unshare_command({"--mount", "--propagation", "private", "sh", "-c", mount, file});
+}
 
 TEST_CASE("without apt, scripts/test builds and runs the tests, and lists the requirements once") {
   const ProcessResult result = SystemWithoutApt().script("test").run();
@@ -103,14 +110,11 @@ TEST_CASE("scripts/setup points to the Containerfile if apt cannot provide the p
   const SystemWithoutApt system;
   system.stub("bin/dpkg-query", "exit 1");
   system.stub("bin/apt-get", "exit 100");
-  const std::string mount = R"(mount --bind "$0" /etc/os-release && exec "$@")";
+  system.stub("bin/mkdir", "");
   const auto check_fails = [&](const std::string& os_release, const std::string& reason) {
     const TempDir dir;
     const ProcessResult result =
-        system.script("setup")
-            .under(unshare_command({"--mount", "--propagation", "private", "sh", "-c", mount,
-                                    dir.write("os-release", os_release)}))
-            .run();
+        system.script("setup").under(with_os_release(dir.write("os-release", os_release))).run();
     CHECK_EXIT(result, exit_with(1));
     CHECK_MESSAGE(contains(result.err, reason), result.err);
     CHECK(contains(result.err, kContainerBuild));
@@ -118,6 +122,41 @@ TEST_CASE("scripts/setup points to the Containerfile if apt cannot provide the p
   check_fails("VERSION_CODENAME=jammy\n", "jammy are too old");
   check_fails("VERSION_CODENAME=virginia\nUBUNTU_CODENAME=jammy\n", "jammy are too old");
   check_fails("VERSION_CODENAME=trixie\n", "apt-get install failed");
+}
+
+TEST_CASE("only the full scripts/setup installs the databases, without a cluster or a service") {
+  SKIP_UNLESS(can_unshare());
+  const SystemWithoutApt system;
+  const TempDir dir;
+  system.stub("bin/dpkg-query", "exit 1");
+  for (const std::string tool : {"apt-get", "mkdir", "rm", "update-rc.d"})
+    system.stub("bin/" + tool, "echo " + tool + " \"$@\" >> " + dir.file("calls"));
+  system.stub("bin/tee", "while read -r line; do echo \"$1: $line\"; done >> " + dir.file("calls"));
+  for (const std::string script : {"clients", "hiredis", "released", "servers"})
+    system.stub("scripts/deps/" + script, "");
+  const auto calls_of = [&](const std::vector<std::string>& options) {
+    dir.write("calls", "");
+    const std::string os_release = dir.write("os-release", "VERSION_CODENAME=trixie\n");
+    CHECK_EXIT(system.script("setup").args(options).under(with_os_release(os_release)).run(),
+               exit_with(0));
+    return read_file(dir.file("calls"));
+  };
+
+  for (const std::string& calls :
+       {calls_of({"--build"}), calls_of({"--tests", "e2e.manual.database_jobs"})}) {
+    CHECK(contains(calls, " redis-server "));
+    CHECK(!contains(calls, "postgresql"));
+    CHECK(!contains(calls, "mariadb"));
+  }
+
+  const std::string calls = calls_of({});
+  const std::string setting = "/etc/postgresql-common/createcluster.d/redlock-run-setup.conf";
+  INFO(calls);
+  REQUIRE(contains(calls, " mariadb-server-core "));
+  CHECK(contains(calls, " install --no-remove "));
+  CHECK(calls.find(setting + ": create_main_cluster = false\n") < calls.find(" install "));
+  CHECK(contains(calls, "update-rc.d postgresql disable\n"));
+  CHECK(calls.ends_with(" " + setting + "\n"));  // the call of rm
 }
 
 TEST_CASE("scripts/deps/servers omits the servers of a release that the mirror lacks") {
