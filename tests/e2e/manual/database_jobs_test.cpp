@@ -134,7 +134,10 @@ int rows_after_takeover(const DatabaseServer& database, const SqlJob& job, const
 void check_takeovers(const DatabaseServer& database, const SqlJob& remedy, const SqlJob& control) {
   for (const JobStop& stop : job_stops()) {
     INFO(stop.name);
-    CHECK(rows_after_takeover(database, remedy, stop) == 1);
+    const int rows = rows_after_takeover(database, remedy, stop);
+    CHECK_SAFETY(rows <= 1);
+    CHECK(rows > 0);
+
     CHECK(rows_after_takeover(database, control, stop) == 2);
   }
 }
