@@ -125,20 +125,24 @@ class DatabaseServer {
 
   void start_mariadb() {
     const std::string socket = "--socket=" + dir_.file("socket");
-    const std::string program =
-        lines_of(Launch({"sh", "-c", "command -v mariadb"}).run().out).at(0);
-    write_client("mariadb", program + " --no-defaults '" + socket + "' --database=mysql");
+    write_client("mariadb",
+                 path_of("mariadb") + " --no-defaults '" + socket + "' --database=mysql");
 
     const std::vector<std::string> options{"--no-defaults", "--datadir=" + dir_.file("data"),
                                            "--tmpdir=" + dir_.path(), "--innodb-log-file-size=4M"};
     initialize(as_owner({"mariadb-install-db"}).args(options).args({"--skip-test-db", "--force"}));
-    start(as_owner({"mariadbd"})
+    start(as_owner({path_of("mariadbd")})
               .args(options)
               .args({socket, "--skip-networking", "--skip-grant-tables"}));
 
     // Unlike real work, a SLEEP() of five seconds would notice that the client has disconnected.
     execute("CREATE FUNCTION slow() RETURNS integer BEGIN WHILE LOAD_FILE('" + dir_.file("finish") +
             "') IS NULL DO DO SLEEP(0.1); END WHILE; RETURN 1; END");
+  }
+
+  /// Unlike Launch, this also searches /usr/sbin, which is not in the PATH of an ordinary user.
+  static std::string path_of(const std::string& program) {
+    return lines_of(Launch({"sh", "-c", "command -v \"$0\"", program}).run().out).at(0);
   }
 
   void write_client(const std::string& name, const std::string& command) const {
