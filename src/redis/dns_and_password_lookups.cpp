@@ -9,6 +9,7 @@
 #include <algorithm>
 #include <cstring>
 #include <functional>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -22,9 +23,10 @@ namespace redlock::redis {
 namespace {
 
 /// Runs `work` in a child process. `done` receives the result, or "" if the child did not start.
+/// `work` gets the pipe for the result, which it needs only if it ends the process itself.
 class ForkedLookup : public Lookups::Lookup {
  public:
-  using Work = std::function<std::string()>;
+  using Work = std::function<std::string(int out)>;
   using Done = std::function<void(const std::string& text)>;
 
   ForkedLookup(os::EventLoop& loop, std::vector<pid_t>& children, const Work& work, Done done)
@@ -56,7 +58,7 @@ class ForkedLookup : public Lookups::Lookup {
     os::close_all_except(kept);
 
     // The result fits into the pipe buffer, so one write is enough.
-    const std::string text = work();
+    const std::string text = work(out);
     if (::write(out, text.data(), text.size()) < 0) ::_exit(1);
   }
 
@@ -137,8 +139,46 @@ class CompletedLookup : public Lookups::Lookup {
 
 // --- passwords -----------------------------------------------------------------------------------
 
-std::string fetch(const PasswordSource& source, const os::InheritedSignals& signals) {
+/// While this object exists, the lookup fails if its password command prompts on the terminal.
+///
+/// The lookup's process group is in the background, and must stay there, because COMMAND may be
+/// using the terminal. If a member reads the terminal or changes its settings, the kernel sends
+/// SIGTTIN or SIGTTOU to the whole group instead, which would stop it until the timeout.
+class TerminalAccessHandler {
+ public:
+  /// The command gets the default action for both signals, even if the runner's parent has ignored
+  /// or blocked them, as bash does within $(...). Otherwise it could turn the echo off.
+  explicit TerminalAccessHandler(int out) {
+    out_ = out;
+    ::sigemptyset(&signals_);
+    for (const int signal : {SIGTTIN, SIGTTOU}) {
+      ::signal(signal, fail);
+      ::sigaddset(&signals_, signal);
+    }
+    ::sigprocmask(SIG_UNBLOCK, &signals_, nullptr);
+  }
+  /// A background process of the command must not append the error to a finished result.
+  ~TerminalAccessHandler() { ::sigprocmask(SIG_BLOCK, &signals_, nullptr); }
+
+ private:
+  static void fail(int /*signal*/) {
+    constexpr std::string_view kResult =
+        "---password-command cannot prompt on the terminal (remove the option, run the command "
+        "yourself, and pass its output in REDLOCK_RUN_PASSWORD)";
+    static_assert(kResult.front() == kErrorTag);
+    if (::write(out_, kResult.data(), kResult.size()) < 0) ::_exit(1);
+
+    // Kill the group as a whole. If this process exited first, the command could continue.
+    ::kill(-::getpid(), SIGKILL);
+  }
+
+  static inline volatile sig_atomic_t out_ = -1;
+  sigset_t signals_{};
+};
+
+std::string fetch(const PasswordSource& source, const os::InheritedSignals& signals, int out) {
   os::restore_signals(signals);
+  const TerminalAccessHandler handler(out);
   ::signal(SIGCHLD, SIG_DFL);  // required to get the command's exit status
   // Do not let the password command read stdin, which belongs to COMMAND.
   os::detach_stdio(false);
@@ -172,7 +212,7 @@ std::unique_ptr<Lookups::Lookup> ForkedLookups::resolve(const std::string& host,
     return std::make_unique<CompletedLookup>(loop_, [done, known] { done(known); });
 
   return std::make_unique<ForkedLookup>(
-      loop_, children_, [&] { return find(host, port); },
+      loop_, children_, [&](int /*out*/) { return find(host, port); },
       [host, done = std::move(done)](const std::string& text) {
         done(parse_addresses(host, text));
       });
@@ -180,7 +220,7 @@ std::unique_ptr<Lookups::Lookup> ForkedLookups::resolve(const std::string& host,
 
 std::unique_ptr<Lookups::Lookup> ForkedLookups::fetch_password(Password done) {
   return std::make_unique<ForkedLookup>(
-      loop_, children_, [this] { return fetch(password_, signals_); },
+      loop_, children_, [this](int out) { return fetch(password_, signals_, out); },
       [done = std::move(done)](const std::string& text) { done(parse_password(text)); });
 }
 

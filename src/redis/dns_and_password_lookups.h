@@ -46,7 +46,8 @@ class Lookups {
 class ForkedLookups : public Lookups {
  public:
   /// This object must outlive its lookups, and `loop` must outlive this object. The password
-  /// command starts with the signal state in `signals`.
+  /// command starts with the signal state in `signals`, except for SIGTTIN and SIGTTOU: it fails if
+  /// it reads the terminal or changes its settings.
   ForkedLookups(os::EventLoop& loop, PasswordSource password, const os::InheritedSignals& signals)
       : loop_(loop), password_(std::move(password)), signals_(signals) {}
 
