@@ -26,7 +26,7 @@ class SystemWithoutApt {
     std::filesystem::create_directory(dir_.file("bin"));
     const std::string link = R"sh(for tool; do ln -s "$(command -v "$tool")" bin; done)sh";
     CHECK_EXIT(Launch({"sh", "-c", link, "-", "bash", "dirname", "env", "grep", "mkdir", "mktemp",
-                       "nproc", "sed", "sort", "tail", "tr"})
+                       "nproc", "paste", "sed", "sort", "tail", "tr"})
                    .cwd(dir_.path())
                    .run(),
                exit_with(0));
@@ -154,9 +154,52 @@ TEST_CASE("only the full scripts/setup installs the databases, without a cluster
   INFO(calls);
   REQUIRE(contains(calls, " mariadb-server-core "));
   CHECK(contains(calls, " install --no-remove "));
-  CHECK(calls.find(setting + ": create_main_cluster = false\n") < calls.find(" install "));
+  CHECK(calls.find(setting + ": create_main_cluster = false\n") < calls.find(" --no-remove "));
   CHECK(contains(calls, "update-rc.d postgresql disable\n"));
   CHECK(calls.ends_with(" " + setting + "\n"));  // the call of rm
+}
+
+TEST_CASE("scripts/setup omits an optional package that conflicts, and names a required one") {
+  SKIP_UNLESS(can_unshare());
+  const SystemWithoutApt system;
+  const TempDir dir;
+  for (const std::string tool : {"mkdir", "update-rc.d"}) system.stub("bin/" + tool, "");
+  for (const std::string script : {"clients", "hiredis", "released", "servers"})
+    system.stub("scripts/deps/" + script, "");
+  system.stub("bin/dpkg-query", R"(
+    shift 3
+    for package; do
+      case " $MISSING " in *" $package "*) ;; *) echo "$package installed" ;; esac
+    done)");
+  system.stub("bin/apt-get", R"(
+    case "$* " in
+      *" --simulate "*" $CONFLICTING "*) echo 'Remv rival [1.0]' ;;
+      *" --no-remove "*" $CONFLICTING "*) exit 100 ;;
+      *" --no-remove "*) echo "$*" > "$INSTALLED" ;;
+    esac)");
+  const auto setup = [&](const std::string& missing, const std::string& conflicting) {
+    return system.script("setup")
+        .under(with_os_release(dir.write("os-release", "VERSION_CODENAME=trixie\n")))
+        .env("MISSING", missing)
+        .env("CONFLICTING", conflicting)
+        .env("INSTALLED", dir.write("installed", ""))
+        .run();
+  };
+  const std::string notice = "omitting mariadb-server-core, which conflicts with rival;";
+
+  const ProcessResult first = setup("cron mariadb-server-core zsh", "mariadb-server-core");
+  CHECK_EXIT(first, exit_with(0));
+  CHECK(contains(first.err, notice));
+  CHECK(read_file(dir.file("installed")).ends_with(" --no-install-recommends cron zsh\n"));
+
+  const ProcessResult repeated = setup("mariadb-server-core", "mariadb-server-core");
+  CHECK_EXIT(repeated, exit_with(0));
+  CHECK(contains(repeated.err, notice));
+  CHECK(read_file(dir.file("installed")) == "");
+
+  const ProcessResult required = setup("cron redis-server", "redis-server");
+  CHECK_EXIT(required, exit_with(1));
+  CHECK(contains(required.err, "redis-server conflicts with rival;"));
 }
 
 TEST_CASE("scripts/deps/servers omits the servers of a release that the mirror lacks") {
