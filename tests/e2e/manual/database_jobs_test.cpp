@@ -1,12 +1,13 @@
-// The advice for SQL in "Delegated work", on real PostgreSQL and MariaDB servers. The hosts use the
-// recipe "Retries on other hosts".
+// The recipe "Database jobs", on real PostgreSQL and MariaDB servers. The hosts use the recipe
+// "Retries on other hosts".
 #include <doctest/doctest.h>
 #include <signal.h>
 
 #include <algorithm>
 #include <filesystem>
+#include <regex>
 #include <string>
-#include <utility>
+#include <tuple>
 #include <vector>
 
 #include "e2e/manual/database_servers.h"
@@ -14,62 +15,85 @@
 #include "support/document.h"
 #include "support/lock_run.h"
 #include "support/markdown.h"
+#include "support/network.h"
 #include "support/process.h"
 #include "support/test_size.h"
 
 namespace redlock::test::database_jobs {
 namespace {
 
-const std::string kSection = "Delegated work";
+using Kind = DatabaseServer::Kind;
+
 const std::string kInsert = DatabaseServer::kSlowInsert;
 
-/// A shell command, and the content of the file job.sql.
+std::string block_with(const std::string& text) {
+  return code_block(kLimitsPage, "Database jobs", text);
+}
+
+/// A shell script, and the content of the file job.sql.
 struct SqlJob {
-  std::string command;
-  std::string file = {};
+  std::string script;
+  std::string file;
 };
 
-SqlJob psql_remedy(const std::string& statements) {
-  return {code_block(kLimitsPage, kSection, "psql "), statements + ";\n"};
+/// The manual's job for `database`, with `work` as its statements.
+SqlJob with_key(const DatabaseServer& database, const std::string& work = kInsert + ";") {
+  if (database.kind() == Kind::postgresql) return {block_with("psql "), block_with("LOCAL") + work};
+  return {block_with("mariadb "), replace_all(block_with("COMMIT;"), "-- the work", work)};
 }
 
-SqlJob mariadb_remedy(const std::string& statements) {
-  return {code_span(kLimitsPage, kSection, "mariadb "),
-          replace_all(code_span(kLimitsPage, kSection, "COMMIT;"), "...", statements)};
+/// The control: the same transaction, but without the key.
+SqlJob without_key(const DatabaseServer& database) {
+  SqlJob job = with_key(database);
+  job.file = replace_all(job.file, line_in(job.file, "job_run"), "");
+  return job;
 }
 
-/// Hosts that share a new lock server, and start the same occurrence of a job.
+/// Hosts that share a new lock server and empty tables, and start the same occurrence of a job.
 class Hosts {
  public:
   Hosts(const DatabaseServer& database, const SqlJob& job) : database_(database) {
     std::filesystem::create_symlink(binary(), dir_.file("redlock-run"));
+    std::filesystem::permissions(dir_.path(), std::filesystem::perms(0755));  // for su
     install(job);
+    start_job_with("exec ./job");
+
     database.reset();
+    database.execute("DROP TABLE IF EXISTS job_run");
+    database.execute(block_with("CREATE TABLE"));
   }
 
   void install(const SqlJob& job) const {
-    dir_.write("backup", "#!/bin/sh\n" + job.command + "\n", 0755);
+    dir_.write("job", replace_all(job.script, "/srv/", "./"), 0755);
     dir_.write("job.sql", job.file);
   }
 
-  /// The command of the recipe's crontab line, with additional `options`.
-  Launch host(const std::string& options = "") const {
-    const std::string line = recipe("Retries on other hosts", "--attempts");
-    const std::string command = line.substr(line.find("redlock-run "));
-    const std::string script = replace_all(
-        replace_all(command, "redlock-run ", "exec redlock-run " + options + " "), "/srv/", "./");
+  /// Sets the shell command that runs the job's script, ./job.
+  void start_job_with(const std::string& command) const {
+    dir_.write("backup", "#!/bin/sh\n" + command + "\n", 0755);
+  }
 
-    return Launch({"sh", "-c", script})
+  /// Prepares a shell command to run on a host.
+  Launch shell(const std::string& command) const {
+    return Launch({"sh", "-c", command})
         .cwd(dir_.path())
         .env("PATH", dir_.path() + ":" + database_.client_directory() + ":/usr/bin:/bin")
         .env("REDLOCK_RUN_REDIS", lock_server_.url())
         .env("TZ", zones_.first_night());
   }
 
+  /// The command of the recipe's crontab line, with additional `options`.
+  Launch host(const std::string& options = "") const {
+    const std::string line = recipe("Retries on other hosts", "--attempts");
+    const std::string command = line.substr(line.find("redlock-run "));
+    return shell(replace_all(
+        replace_all(command, "redlock-run ", "exec redlock-run " + options + " "), "/srv/", "./"));
+  }
+
   /// Starts a host, and returns once the database executes its statement.
-  Run start_first_attempt(const std::string& options) const {
+  Run start_first_attempt(const std::string& options = "") const {
     Run run = host(options).start();
-    run.run_until([this] { return database_.running_inserts() == 1; });
+    run.run_until([this] { return database_.running_inserts().size() == 1; });
     return run;
   }
 
@@ -77,12 +101,19 @@ class Hosts {
     CHECK_EXIT(redlock(lock_server_, {"--break", "--yes", "backup"}).run(), exit_with(0));
   }
 
+  void lose_lock_data() {
+    lock_server_.kill9();
+    lock_server_.restart_empty();
+  }
+
  private:
   const DatabaseServer& database_;
-  const RedisServer lock_server_;
+  RedisServer lock_server_;
   const TempDir dir_;
   const NightlyZones zones_;
 };
+
+// --- a stop before the commit --------------------------------------------------------------------
 
 /// A way in which a job is stopped.
 struct JobStop {
@@ -115,82 +146,62 @@ void stop_job(const Hosts& hosts, Run& run, const JobStop& stop) {
   REQUIRE(wait_until([&] { return std::ranges::none_of(processes, is_running); }));
 }
 
-/// Stops the first attempt during its statement, and lets a second host take over. Returns the
-/// number of rows after the statements have overlapped and ended.
-int rows_after_takeover(const DatabaseServer& database, const SqlJob& job, const JobStop& stop) {
+struct Takeover {
+  bool overlapped = false;
+  int rows = 0;
+};
+
+/// Stops the first attempt during its statement, and lets a second host take over.
+Takeover take_over(const DatabaseServer& database, const SqlJob& job, const JobStop& stop) {
   const Hosts hosts(database, job);
-  Run first = hosts.start_first_attempt(stop.options);
+  Run first = hosts.host(stop.options).start();
+  std::vector<std::string> stopped;
+  first.run_until([&] { return !(stopped = database.running_inserts()).empty(); });
   Run second = hosts.host().start();
 
+  // The retry either waits for the key, or executes the statement in its own session.
   stop_job(hosts, first, stop);
-  second.run_until([&] { return database.running_inserts() == 2; });
+  std::vector<std::string> running;
+  second.run_until([&] {
+    running = database.running_inserts();
+    return database.has_lock_wait() || (!running.empty() && running != stopped);
+  });
 
   database.finish_inserts();
   CHECK_EXIT(second.wait(), exit_with(0));
   REQUIRE(wait_until([&] { return database.has_no_sessions(); }));
-  return database.rows();
+  return {.overlapped = running.size() > 1, .rows = database.rows()};
 }
 
-void check_takeovers(const DatabaseServer& database, const SqlJob& remedy, const SqlJob& control) {
+void check_takeovers(const DatabaseServer& database, const std::string& plain_command) {
   for (const JobStop& stop : job_stops()) {
     INFO(stop.name);
-    const int rows = rows_after_takeover(database, remedy, stop);
-    CHECK_SAFETY(rows <= 1);
-    CHECK(rows > 0);
+    const Takeover takeover = take_over(database, with_key(database), stop);
+    CHECK_SAFETY(!takeover.overlapped);
+    CHECK_SAFETY(takeover.rows <= 1);
+    CHECK(takeover.rows > 0);
 
-    CHECK(rows_after_takeover(database, control, stop) == 2);
+    CHECK(take_over(database, {"#!/bin/sh\n" + plain_command, kInsert}, stop).rows == 2);
   }
 }
 
-/// A job whose second statement fails must be rolled back, and run again once it is corrected.
-void check_failed_statement(const DatabaseServer& database, SqlJob (*remedy)(const std::string&)) {
-  const Hosts hosts(database, remedy(kInsert + "; DELETE FROM misspelled"));
-  database.finish_inserts();
-  const ProcessResult failed = hosts.host().run();
-  CHECK(failed.termination != exit_with(0));
-  CHECK(contains(failed.err, "misspelled"));
-
-  hosts.install(remedy(kInsert));
-  const ProcessResult retried = hosts.host().run();
-  CHECK_EXIT(retried, exit_with(0));
-  CHECK(retried.out + retried.err == "");  // cron would mail it
-  CHECK(database.rows() == 1);
-}
-
-TEST_CASE("PostgreSQL: a takeover leaves one row with the manual's command, and otherwise two") {
+TEST_CASE("PostgreSQL: a takeover leaves one row without an overlap; a plain job writes two") {
   SKIP_UNLESS(has_postgresql());
-  const DatabaseServer database(DatabaseServer::Kind::postgresql);
-  check_takeovers(database, psql_remedy(kInsert), {"psql -f job.sql", kInsert});
-
-  const std::string early_commit = code_span(kLimitsPage, kSection, "psql -c");
-  CHECK(rows_after_takeover(database, {replace_all(early_commit, "...", kInsert)}, kTerm) == 2);
+  check_takeovers(DatabaseServer(Kind::postgresql), "psql -f job.sql");
 }
 
-TEST_CASE("MariaDB: a takeover leaves one row with the manual's file, and otherwise two") {
+TEST_CASE("MariaDB: a takeover leaves one row without an overlap; a plain job writes two") {
   SKIP_UNLESS(has_mariadb());
-  const DatabaseServer database(DatabaseServer::Kind::mariadb);
-  const SqlJob remedy = mariadb_remedy(kInsert);
-  check_takeovers(database, remedy, {remedy.command, kInsert});
+  check_takeovers(DatabaseServer(Kind::mariadb), "mariadb < job.sql");
 }
 
-TEST_CASE("PostgreSQL: with the manual's command, a failed statement does not count as done") {
+TEST_CASE("PostgreSQL: the statement of a stopped job is canceled") {
   SKIP_UNLESS(has_postgresql());
-  check_failed_statement(DatabaseServer(DatabaseServer::Kind::postgresql), psql_remedy);
-}
-
-TEST_CASE("MariaDB: with the manual's file, a failed statement does not count as done") {
-  SKIP_UNLESS(has_mariadb());
-  check_failed_statement(DatabaseServer(DatabaseServer::Kind::mariadb), mariadb_remedy);
-}
-
-TEST_CASE("PostgreSQL: with the manual's check interval, the statement of a stopped job ends") {
-  SKIP_UNLESS(has_postgresql());
-  const DatabaseServer database(DatabaseServer::Kind::postgresql);
-  database.execute(code_span(kLimitsPage, kSection, "client_connection_check_interval"));
+  const DatabaseServer database(Kind::postgresql);
 
   for (const JobStop& stop : job_stops()) {
     INFO(stop.name);
-    const Hosts hosts(database, psql_remedy(kInsert));
+    const Hosts hosts(database, with_key(database));
     Run run = hosts.start_first_attempt(stop.options);
 
     // Without finish_inserts(), only the server's check can end the statement.
@@ -200,15 +211,259 @@ TEST_CASE("PostgreSQL: with the manual's check interval, the statement of a stop
   }
 }
 
-TEST_CASE("the sections on stopping and repeating a job link to the rule for delegated work") {
-  for (const auto& [page, heading] :
-       {std::pair(kReadme, "Limits"), std::pair(kReferencePage, "`--max-run` *duration*"),
-        std::pair(kRecipesPage, "Retries on other hosts"),
-        std::pair(kRecipesPage, "Database migration")}) {
+// --- a failed statement --------------------------------------------------------------------------
+
+/// A job whose second statement fails must be rolled back, and run again once it is corrected.
+void check_failed_statement(const DatabaseServer& database) {
+  const Hosts hosts(database, with_key(database, kInsert + "; DELETE FROM misspelled;"));
+  database.finish_inserts();
+  const ProcessResult failed = hosts.host().run();
+  CHECK(failed.termination != exit_with(0));
+  CHECK(contains(failed.err, "misspelled"));
+
+  hosts.install(with_key(database));
+  const ProcessResult retried = hosts.host().run();
+  CHECK_EXIT(retried, exit_with(0));
+  CHECK(retried.out + retried.err == "");  // cron would mail it
+  CHECK(database.rows() == 1);
+}
+
+TEST_CASE("PostgreSQL: a failed statement does not count as done") {
+  SKIP_UNLESS(has_postgresql());
+  check_failed_statement(DatabaseServer(Kind::postgresql));
+}
+
+TEST_CASE("MariaDB: a failed statement does not count as done") {
+  SKIP_UNLESS(has_mariadb());
+  check_failed_statement(DatabaseServer(Kind::mariadb));
+}
+
+TEST_CASE("PostgreSQL: psql reports a failed statement only after the conversion") {
+  SKIP_UNLESS(full_size());
+  SKIP_UNLESS(has_postgresql());
+  const DatabaseServer database(Kind::postgresql);
+  const Hosts hosts(database, {"", "DELETE FROM misspelled;"});
+  const auto run_span = [&](const std::string& text) {
+    const std::string span =
+        code_span(kConvertPage, "Does status 0 mean that the work is done?", text);
+    return hosts.shell(replace_all(span, "FILE", "job.sql")).run();
+  };
+
+  CHECK_EXIT(run_span("psql -f"), exit_with(0));
+  CHECK_EXIT(run_span("ON_ERROR_STOP"), exit_with(3));
+}
+
+// --- a commit that the lock server does not know of ----------------------------------------------
+
+/// Sends `signal`, which ends COMMAND but does not reach the client, and lets that client commit.
+void commit_after_signal(const DatabaseServer& database, const Hosts& hosts, int signal) {
+  Run run = hosts.start_first_attempt();
+  const pid_t command = run.command();
+  run.signal(signal);
+  REQUIRE(wait_until([&] { return !is_running(command); }));
+
+  database.finish_inserts();
+  CHECK(run.wait().termination != exit_with(0));
+}
+
+void commit_after_hup(const DatabaseServer& database, Hosts& hosts) {
+  commit_after_signal(database, hosts, SIGHUP);
+}
+
+/// For another user, su starts a new session, and passes TERM only to the script.
+void commit_after_term_under_su(const DatabaseServer& database, Hosts& hosts) {
+  hosts.start_job_with(R"(exec su -s /bin/sh nobody -c "PATH='$PATH' exec ./job")");
+  commit_after_signal(database, hosts, SIGTERM);
+}
+
+void stop_after_commit(const DatabaseServer& database, Hosts& hosts) {
+  hosts.start_job_with("./job && sleep 600");
+  database.finish_inserts();
+  Run run = hosts.host().start();
+  run.run_until([&] { return database.rows() == 1; });
+
+  stop_job(hosts, run, kTerm);
+  hosts.start_job_with("exec ./job");
+}
+
+void lose_data_after_success(const DatabaseServer& database, Hosts& hosts) {
+  database.finish_inserts();
+  CHECK_EXIT(hosts.host().run(), exit_with(0));
+  hosts.lose_lock_data();
+}
+
+using FirstAttempt = void (*)(const DatabaseServer&, Hosts&);
+
+/// `first_attempt` commits, but leaves no success on the lock server.
+void check_retry_after_commit(const DatabaseServer& database, FirstAttempt first_attempt) {
+  const auto retry = [&](const SqlJob& job) {
+    Hosts hosts(database, job);
+    first_attempt(database, hosts);
+    REQUIRE(wait_until([&] { return database.has_no_sessions(); }));
+    REQUIRE(database.rows() == 1);
+    return hosts.host().run();
+  };
+
+  const ProcessResult refused = retry(with_key(database));
+  CHECK_SAFETY(database.rows() == 1);
+  CHECK(refused.termination != exit_with(0));
+  CHECK(contains(refused.err,
+                 database.kind() == Kind::postgresql ? "duplicate key" : "Duplicate entry"));
+
+  CHECK_EXIT(retry(without_key(database)), exit_with(0));
+  CHECK(database.rows() == 2);
+}
+
+/// Runs the calling test case once for each kind of server.
+Kind each_kind() {
+  Kind kind = Kind::postgresql;
+  SUBCASE("PostgreSQL") {
+    kind = Kind::postgresql;
+  }
+  SUBCASE("MariaDB") {
+    kind = Kind::mariadb;
+  }
+  return kind;
+}
+
+Requirement is_installed(Kind kind) {
+  return kind == Kind::postgresql ? has_postgresql() : has_mariadb();
+}
+
+TEST_CASE("a retry after a commit fails on the key; without the key, it writes a second row") {
+  SKIP_UNLESS(full_size());
+  const Kind kind = each_kind();
+  SKIP_UNLESS(is_installed(kind));
+  const DatabaseServer database(kind);
+
+  check_retry_after_commit(database, commit_after_hup);
+  check_retry_after_commit(database, stop_after_commit);
+  check_retry_after_commit(database, lose_data_after_success);
+}
+
+TEST_CASE("a retry fails on the key if a client under su -c has outlived its script") {
+  SKIP_UNLESS(full_size());
+  SKIP_UNLESS(is_root());
+  const Kind kind = each_kind();
+  SKIP_UNLESS(is_installed(kind));
+
+  check_retry_after_commit(DatabaseServer(kind), commit_after_term_under_su);
+}
+
+// --- a host that vanishes ------------------------------------------------------------------------
+
+/// Replaces the manual's timeouts of minutes with 3s.
+SqlJob with_short_timeouts(SqlJob job) {
+  const std::regex timeout(R"(((tcp_\w+|idle_transaction_timeout) = '?)\d+)");
+  job.file = std::regex_replace(job.file, timeout, "$013");
+  return job;
+}
+
+/// Kills the job of `run` so that the database gets no packet from its client, and then retries.
+/// A vanished host acknowledges nothing, so the old transaction can end only by a timeout.
+void check_retry_after_vanishing(const DatabaseServer& database, Network& network,
+                                 const Hosts& hosts, Run& run) {
+  network.cut(0, 0);
+  stop_job(hosts, run, kKill);
+  database.finish_inserts();
+
+  database.move_client_to(1);
+  hosts.install(with_key(database));
+  CHECK_EXIT(hosts.host().run(), exit_with(0));
+  CHECK_SAFETY(database.rows() <= 1);
+  CHECK(database.rows() > 0);
+}
+
+TEST_CASE("a retry succeeds after a host has vanished with its transaction open") {
+  SKIP_UNLESS(full_size());
+  SKIP_UNLESS(is_privileged());
+  const Kind kind = each_kind();
+  SKIP_UNLESS(is_installed(kind));
+  Network network;
+  const DatabaseServer database(kind, &network);
+  database.move_client_to(0);
+  const Hosts hosts(database, with_short_timeouts(with_key(database)));
+
+  Run run = hosts.start_first_attempt();
+  check_retry_after_vanishing(database, network, hosts, run);
+}
+
+TEST_CASE("PostgreSQL: a retry succeeds after a host has vanished during \\copy") {
+  SKIP_UNLESS(full_size());
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_postgresql());
+  Network network;
+  const DatabaseServer database(Kind::postgresql, &network);
+  database.move_client_to(0);
+  const Hosts hosts(
+      database, with_short_timeouts(with_key(database, "\\copy invoice FROM PROGRAM 'sleep 600'")));
+
+  // Once the host has acknowledged all data, only a keepalive can detect that it is gone.
+  const Launch sockets = Launch({"ss", "-Htno"}).under(network.on_server_host());
+  Run run = hosts.host().start();
+  run.run_until([&] {
+    return database.execute("SELECT count(*) FROM pg_stat_progress_copy") == "1\n" &&
+           contains(sockets.run().out, "timer:(keepalive");
+  });
+  check_retry_after_vanishing(database, network, hosts, run);
+}
+
+// --- the key -------------------------------------------------------------------------------------
+
+TEST_CASE("the key is the name and the occurrence, and deleting its row permits a rerun") {
+  SKIP_UNLESS(full_size());
+  const Kind kind = each_kind();
+  SKIP_UNLESS(is_installed(kind));
+  const DatabaseServer database(kind);
+  const Hosts hosts(database, with_key(database));
+  database.finish_inserts();
+  const auto succeeds = [&](const std::string& arguments) {
+    return hosts.shell("redlock-run " + arguments).run().termination == exit_with(0);
+  };
+
+  CHECK(!succeeds("billing ./job"));
+  CHECK(database.rows() == 0);
+
+  CHECK(succeeds("--once-for 1 billing ./job"));
+  CHECK(succeeds("--once-for 2 billing ./job"));
+  CHECK(succeeds("--once-for 1 payroll ./job"));
+  CHECK(database.rows() == 3);
+
+  CHECK(succeeds("--forget billing --once-for 1 --yes"));
+  CHECK(!succeeds("--once-for 1 billing ./job"));
+  database.execute("DELETE FROM job_run WHERE job = 'billing' AND occurrence = '1'");
+  CHECK(succeeds("--once-for 1 billing ./job"));
+  CHECK(database.rows() == 4);
+}
+
+TEST_CASE("PostgreSQL: quotes in a name or an ID stay text") {
+  SKIP_UNLESS(full_size());
+  SKIP_UNLESS(has_postgresql());
+  const DatabaseServer database(Kind::postgresql);
+  const Hosts hosts(database, with_key(database));
+  database.finish_inserts();
+  const std::string text = R"(it's \'); DELETE FROM "invoice"; --)";
+
+  CHECK_EXIT(hosts.shell(R"(redlock-run --once-for "$TEXT" "$TEXT" ./job)").env("TEXT", text).run(),
+             exit_with(0));
+  CHECK(database.execute("SELECT * FROM job_run") == text + "|" + text + "\n");
+  CHECK(database.rows() == 1);
+}
+
+TEST_CASE("the sections on stopping and repeating a job link to the rules for delegated work") {
+  for (const auto& [page, heading, anchor] :
+       {std::tuple(kReadme, "Limits", "#delegated-work)"),
+        std::tuple(kReadme, "Limits", "#database-jobs)"),
+        std::tuple(kReferencePage, "`--max-run` *duration*", "#delegated-work)"),
+        std::tuple(kRecipesPage, "Retries on other hosts", "#database-jobs)"),
+        std::tuple(kRecipesPage, "Database migration", "#delegated-work)"),
+        std::tuple(kTroubleshootingPage, "Why did a job run twice?", "#database-jobs)"),
+        std::tuple(kTroubleshootingPage, "The job was stopped, or its result is unknown",
+                   "#delegated-work)")}) {
     const std::vector<MarkdownSection> sections = markdown_sections(source_text(page));
     const auto section = std::ranges::find(sections, heading, &MarkdownSection::heading);
     REQUIRE(section != sections.end());
-    CHECK_MESSAGE(contains(section->prose, "limits.7.md#delegated-work)"), section->heading);
+    CHECK_MESSAGE(contains(section->prose, anchor), section->heading);
   }
 }
 

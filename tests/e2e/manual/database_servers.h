@@ -3,15 +3,18 @@
 
 #include <doctest/doctest.h>
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <signal.h>
 #include <unistd.h>
 
+#include <cstddef>
 #include <filesystem>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "support/launch.h"
+#include "support/network.h"
 #include "support/requirements.h"
 #include "support/temp_dir.h"
 #include "support/text.h"
@@ -35,7 +38,7 @@ inline Requirement has_mariadb() {
   return server.met ? has_program("mariadb", "mariadb-client-core") : server;
 }
 
-/// A server that listens only on a socket in a private directory. The constructor waits until it is
+/// A server that listens on a socket in a private directory. The constructor waits until it is
 /// ready. It and the queries fail the test if the server reports an error.
 class DatabaseServer {
  public:
@@ -44,7 +47,10 @@ class DatabaseServer {
   /// Inserts one row, and does not return before finish_inserts().
   static constexpr const char* kSlowInsert = "INSERT INTO invoice SELECT slow()";
 
-  explicit DatabaseServer(Kind kind) : kind_(kind) {
+  /// With a `network`, which requires privileges and must outlive this object, the server also
+  /// listens on TCP as its server 0.
+  explicit DatabaseServer(Kind kind, const Network* network = nullptr)
+      : kind_(kind), network_(network) {
     std::filesystem::create_directory(dir_.file("bin"));
     if (is_root().met)
       REQUIRE(::chown(dir_.path().c_str(), Unprivileged::kUser, Unprivileged::kUser) == 0);
@@ -70,6 +76,13 @@ class DatabaseServer {
   /// machine's configuration.
   std::string client_directory() const { return dir_.file("bin"); }
 
+  /// From now on, that client runs on this host of the network, and connects over TCP.
+  void move_client_to(std::size_t host) const {
+    write_script("bin/" + client_name_,
+                 fmt::format("{} {} --host={}", fmt::join(network_->on_host(host), " "),
+                             client_command_, Network::address(0)));
+  }
+
   /// Returns the values of the result, without headings.
   std::string execute(const std::string& sql) const {
     const ProcessResult result = client(sql).run();
@@ -79,12 +92,20 @@ class DatabaseServer {
 
   int rows() const { return std::stoi(execute("SELECT count(*) FROM invoice")); }
 
-  /// The number of sessions that are executing kSlowInsert.
-  int running_inserts() const {
-    return std::stoi(execute(
-        kind_ == Kind::postgresql
-            ? "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'"
-            : "SELECT count(*) FROM information_schema.processlist WHERE state = 'User sleep'"));
+  /// The IDs of the sessions that are executing kSlowInsert.
+  std::vector<std::string> running_inserts() const {
+    return lines_of(
+        execute(kind_ == Kind::postgresql
+                    ? "SELECT pid FROM pg_stat_activity WHERE wait_event = 'PgSleep'"
+                    : "SELECT id FROM information_schema.processlist WHERE state = 'User sleep'"));
+  }
+
+  /// True while a session waits for a row of another transaction.
+  bool has_lock_wait() const {
+    return execute(kind_ == Kind::postgresql
+                       ? "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'transactionid'"
+                       : "SELECT variable_value FROM information_schema.global_status "
+                         "WHERE variable_name = 'Innodb_row_lock_current_waits'") != "0\n";
   }
 
   /// True once every other client's transaction has been committed or rolled back.
@@ -94,6 +115,8 @@ class DatabaseServer {
                    ? "SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'client backend'"
                    : "SELECT count(*) FROM information_schema.processlist") == "1\n";
   }
+
+  Kind kind() const { return kind_; }
 
   void finish_inserts() const { dir_.write("finish", ""); }
 
@@ -108,14 +131,19 @@ class DatabaseServer {
     const std::string programs = postgresql_programs();
     // A user's psqlrc overrides the command line, unless psql is told to ignore the file.
     const std::string settings = dir_.write("psqlrc", "\\set ON_ERROR_STOP off\n");
-    write_client("psql", fmt::format("env PGSYSCONFDIR='{0}' PSQLRC='{1}' {2}psql --host='{0}' "
-                                     "--username=app --dbname=postgres",
-                                     dir_.path(), settings, programs));
+    write_clients("psql",
+                  fmt::format("env PGSYSCONFDIR='{}' PSQLRC='{}' {}psql --username=app "
+                              "--dbname=postgres",
+                              dir_.path(), settings, programs),
+                  "--host=" + dir_.path());
 
     initialize(
         as_owner({programs + "initdb", "--no-sync", "--auth=trust", "--username=app", "data"}));
-    start(as_owner({programs + "postgres", "-D", "data", "-h", "", "-k", dir_.path(), "--fsync=off",
-                    "--dynamic-shared-memory-type=mmap"}));
+    dir_.write("data/pg_hba.conf", "local all all trust\nhost all all all trust\n");
+    // The default keepalive interval would add 75s to the timeout of a session.
+    start(as_owner({programs + "postgres", "-D", "data", "-h", network_ ? Network::address(0) : "",
+                    "-k", dir_.path(), "--fsync=off", "--dynamic-shared-memory-type=mmap",
+                    "--tcp-keepalives-interval=1"}));
 
     execute(
         "CREATE FUNCTION slow() RETURNS integer LANGUAGE plpgsql AS $$ BEGIN "
@@ -125,15 +153,18 @@ class DatabaseServer {
 
   void start_mariadb() {
     const std::string socket = "--socket=" + dir_.file("socket");
-    write_client("mariadb",
-                 path_of("mariadb") + " --no-defaults '" + socket + "' --database=mysql");
+    write_clients("mariadb", path_of("mariadb") + " --no-defaults --skip-ssl --database=mysql",
+                  socket);
 
     const std::vector<std::string> options{"--no-defaults", "--datadir=" + dir_.file("data"),
                                            "--tmpdir=" + dir_.path(), "--innodb-log-file-size=4M"};
     initialize(as_owner({"mariadb-install-db"}).args(options).args({"--skip-test-db", "--force"}));
+    // The default wait for a row is 50s. It is scaled down like the other times in the tests.
     start(as_owner({path_of("mariadbd")})
               .args(options)
-              .args({socket, "--skip-networking", "--skip-grant-tables"}));
+              .args({socket, "--skip-grant-tables", "--skip-name-resolve",
+                     network_ ? "--bind-address=" + Network::address(0) : "--skip-networking",
+                     "--innodb-lock-wait-timeout=1"}));
 
     // Unlike real work, a SLEEP() of five seconds would notice that the client has disconnected.
     execute("CREATE FUNCTION slow() RETURNS integer BEGIN WHILE LOAD_FILE('" + dir_.file("finish") +
@@ -145,8 +176,19 @@ class DatabaseServer {
     return lines_of(Launch({"sh", "-c", "command -v \"$0\"", program}).run().out).at(0);
   }
 
-  void write_client(const std::string& name, const std::string& command) const {
-    dir_.write("bin/" + name, "#!/bin/sh\nexec " + command + " \"$@\"\n", 0755);
+  /// `command` starts the client `name`, but does not select a server.
+  void write_clients(const std::string& name, const std::string& command,
+                     const std::string& socket_option) {
+    client_name_ = name;
+    client_command_ = command;
+
+    const std::string local = fmt::format("{} '{}'", command, socket_option);
+    write_script("client", local);
+    write_script("bin/" + name, local);
+  }
+
+  void write_script(const std::string& name, const std::string& command) const {
+    dir_.write(name, "#!/bin/sh\nexec " + command + " \"$@\"\n", 0755);
   }
 
   /// Neither server runs as root.
@@ -163,7 +205,8 @@ class DatabaseServer {
     REQUIRE_MESSAGE(result.termination == exit_with(0), result.out, result.err);
   }
 
-  void start(const Launch& command) {
+  void start(Launch command) {
+    if (network_) command.under(network_->on_server_host());
     Run& server = server_.emplace(command.start());
     const auto is_ready = [this] { return client("SELECT 1").run().termination == exit_with(0); };
     REQUIRE(wait_until([&] { return server.ended() || is_ready(); }, kComputeTimeout));
@@ -171,12 +214,15 @@ class DatabaseServer {
   }
 
   Launch client(const std::string& sql) const {
-    if (kind_ == Kind::postgresql) return Launch({dir_.file("bin/psql"), "-Atc", sql});
-    return Launch({dir_.file("bin/mariadb"), "--delimiter=//", "-NBe", sql});
+    if (kind_ == Kind::postgresql) return Launch({dir_.file("client"), "-Atc", sql});
+    return Launch({dir_.file("client"), "--delimiter=//", "-NBe", sql});
   }
 
   const Kind kind_;
+  const Network* const network_;
   const TempDir dir_;
+  std::string client_name_;
+  std::string client_command_;
   std::optional<Run> server_;
 };
 

@@ -1,4 +1,4 @@
-// Runs the examples under "Reports" and "Monitoring" in redlock-run-limits(7).
+// Runs the examples under "Reports", "Monitoring" and "Delegated work" in redlock-run-limits(7).
 #include <doctest/doctest.h>
 
 #include <algorithm>
@@ -12,8 +12,10 @@
 #include <vector>
 
 #include "base/text.h"
+#include "e2e/recipes_zone.h"
 #include "e2e/virtual_time.h"
 #include "support/document.h"
+#include "support/lock_run.h"
 #include "support/markdown.h"
 #include "support/temp_dir.h"
 
@@ -190,6 +192,29 @@ TEST_CASE("a job with two schedules is not overdue if only one of them stops") {
   run_scheduled(time, "30 14 * * *");
   time.advance_to(seconds_at("Tuesday 14:00"));
   CHECK(time.monitor() == exit_with(0));
+}
+
+TEST_CASE("the crontab line with ssh keeps its schedule, and locks on the remote host") {
+  const RedisServer server;
+  const TempDir dir;
+  const NightlyZones zones;
+  std::filesystem::create_symlink(binary(), dir.file("redlock-run"));
+  dir.write("dump", "#!/bin/sh\necho \"$REDLOCK_OCCURRENCE\"\n", 0755);
+  // Like ssh, this joins its arguments for a second shell. Only that one knows the server.
+  dir.write("ssh", "#!/bin/sh\nshift\nREDLOCK_RUN_REDIS=" + server.url() + " exec sh -c \"$*\"\n",
+            0755);
+
+  const std::string line = code_block(kLimitsPage, "Delegated work", "ssh ");
+  Launch host({"sh", "-c", line.substr(line.find("ssh "))});
+  host.cwd(dir.path()).env("PATH", dir.path() + ":/usr/bin:/bin").env("TZ", zones.first_night());
+
+  const ProcessResult first = host.run();
+  CHECK_EXIT(first, exit_with(0));
+  CHECK(first.out.ends_with("T02:30\n"));
+
+  const ProcessResult second = host.run();
+  CHECK_EXIT(second, exit_with(0));
+  CHECK(second.out == "");
 }
 
 }  // namespace
