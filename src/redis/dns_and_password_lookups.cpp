@@ -143,7 +143,8 @@ class CompletedLookup : public Lookups::Lookup {
 ///
 /// The lookup's process group is in the background, and must stay there, because COMMAND may be
 /// using the terminal. If a member reads the terminal or changes its settings, the kernel sends
-/// SIGTTIN or SIGTTOU to the whole group instead, which would stop it until the timeout.
+/// SIGTTIN or SIGTTOU to the whole group instead, which would stop it until the timeout. A helper
+/// that creates another group, as timeout(1) does, is not detected.
 class TerminalAccessHandler {
  public:
   /// The command gets the default action for both signals, even if the runner's parent has ignored
