@@ -39,7 +39,8 @@ struct SqlJob {
 /// The manual's job for `database`, with `work` as its statements.
 SqlJob with_key(const DatabaseServer& database, const std::string& work = kInsert + ";") {
   if (database.kind() == Kind::postgresql) return {block_with("psql "), block_with("LOCAL") + work};
-  return {block_with("mariadb "), replace_all(block_with("COMMIT;"), "-- the work", work)};
+  return {replace_all(block_with("mariadb "), " mydb ", " mysql "),
+          replace_all(block_with("COMMIT;"), "-- the work", work)};
 }
 
 /// The control: the same transaction, but without the key.
@@ -213,9 +214,12 @@ TEST_CASE("PostgreSQL: the statement of a stopped job is canceled") {
 
 // --- a failed statement --------------------------------------------------------------------------
 
-/// A job whose second statement fails must be rolled back, and run again once it is corrected.
-void check_failed_statement(const DatabaseServer& database) {
-  const Hosts hosts(database, with_key(database, kInsert + "; DELETE FROM misspelled;"));
+/// A job whose second statement fails must be rolled back, and run again once it is corrected. That
+/// statement is in another file, which the client reads with the command `include`.
+void check_failed_statement(const DatabaseServer& database, const std::string& include) {
+  const TempDir dir;
+  const std::string file = dir.write("included.sql", "DELETE FROM misspelled;\n");
+  const Hosts hosts(database, with_key(database, kInsert + ";\n" + include + " " + file));
   database.finish_inserts();
   const ProcessResult failed = hosts.host().run();
   CHECK(failed.termination != exit_with(0));
@@ -230,12 +234,12 @@ void check_failed_statement(const DatabaseServer& database) {
 
 TEST_CASE("PostgreSQL: a failed statement does not count as done") {
   SKIP_UNLESS(has_postgresql());
-  check_failed_statement(DatabaseServer(Kind::postgresql));
+  check_failed_statement(DatabaseServer(Kind::postgresql), "\\i");
 }
 
 TEST_CASE("MariaDB: a failed statement does not count as done") {
   SKIP_UNLESS(has_mariadb());
-  check_failed_statement(DatabaseServer(Kind::mariadb));
+  check_failed_statement(DatabaseServer(Kind::mariadb), "source");
 }
 
 TEST_CASE("PostgreSQL: psql reports a failed statement only after the conversion") {
@@ -253,7 +257,7 @@ TEST_CASE("PostgreSQL: psql reports a failed statement only after the conversion
   CHECK_EXIT(run_span("ON_ERROR_STOP"), exit_with(3));
 }
 
-// --- a commit that the lock server does not know of ----------------------------------------------
+// --- a commit without a recorded success ---------------------------------------------------------
 
 /// Sends `signal`, which ends COMMAND but does not reach the client, and lets that client commit.
 void commit_after_signal(const DatabaseServer& database, const Hosts& hosts, int signal) {
