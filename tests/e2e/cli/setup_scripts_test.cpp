@@ -146,6 +146,7 @@ TEST_CASE("only the full scripts/setup installs the databases, without a cluster
        {calls_of({"--build"}), calls_of({"--tests", "e2e.manual.database_jobs"})}) {
     CHECK(contains(calls, " redis-server "));
     CHECK(!contains(calls, "postgresql"));
+    CHECK(!contains(calls, "pgbouncer"));
     CHECK(!contains(calls, "mariadb"));
   }
 
@@ -156,6 +157,7 @@ TEST_CASE("only the full scripts/setup installs the databases, without a cluster
   CHECK(contains(calls, " install --no-remove "));
   CHECK(calls.find(setting + ": create_main_cluster = false\n") < calls.find(" --no-remove "));
   CHECK(contains(calls, "update-rc.d postgresql disable\n"));
+  CHECK(contains(calls, "update-rc.d pgbouncer disable\n"));
   CHECK(calls.ends_with(" " + setting + "\n"));  // the call of rm
 }
 
