@@ -12,12 +12,12 @@
 #include <vector>
 
 #include "base/text.h"
-#include "e2e/recipes_zone.h"
 #include "e2e/virtual_time.h"
 #include "support/document.h"
 #include "support/lock_run.h"
 #include "support/markdown.h"
 #include "support/temp_dir.h"
+#include "support/test_size.h"
 
 namespace redlock::test::limits_examples {
 namespace {
@@ -194,27 +194,84 @@ TEST_CASE("a job with two schedules is not overdue if only one of them stops") {
   CHECK(time.monitor() == exit_with(0));
 }
 
-TEST_CASE("the crontab line with ssh keeps its schedule, and locks on the remote host") {
-  const RedisServer server;
-  const TempDir dir;
-  const NightlyZones zones;
-  std::filesystem::create_symlink(binary(), dir.file("redlock-run"));
-  dir.write("dump", "#!/bin/sh\necho \"$REDLOCK_OCCURRENCE\"\n", 0755);
-  // Like ssh, this joins its arguments for a second shell. Only that one knows the server.
-  dir.write("ssh", "#!/bin/sh\nshift\nREDLOCK_RUN_REDIS=" + server.url() + " exec sh -c \"$*\"\n",
-            0755);
-
+/// The command of the crontab line with ssh.
+std::string ssh_command() {
   const std::string line = code_block(kLimitsPage, "Delegated work", "ssh ");
-  Launch host({"sh", "-c", line.substr(line.find("ssh "))});
-  host.cwd(dir.path()).env("PATH", dir.path() + ":/usr/bin:/bin").env("TZ", zones.first_night());
+  return line.substr(line.find("ssh "));
+}
 
-  const ProcessResult first = host.run();
-  CHECK_EXIT(first, exit_with(0));
-  CHECK(first.out.ends_with("T02:30\n"));
+/// Hosts that start a job on a remote host, which alone knows the server.
+class SshCallers {
+ public:
+  SshCallers() {
+    std::filesystem::create_symlink(binary(), dir_.file("redlock-run"));
+    dir_.write("dump", "#!/bin/sh\necho \"$REDLOCK_OCCURRENCE\" >> dumps\n", 0755);
+    // Like ssh, this joins its arguments for a second shell, which has the remote host's name.
+    dir_.write("ssh",
+               "#!/bin/sh\nexport RR_HOST_NAME=$1 REDLOCK_RUN_REDIS=" + server_.url() +
+                   "\nshift\nexec sh -c \"$*\"\n",
+               0755);
+  }
 
-  const ProcessResult second = host.run();
-  CHECK_EXIT(second, exit_with(0));
-  CHECK(second.out == "");
+  /// Runs `command` at 02:30 of `night`, which counts from 0: on two hosts at once, and then on a
+  /// third. Returns their output, which cron would mail.
+  std::string run_night(std::int64_t night, const std::string& command) {
+    time_.advance_to(night * kDay);
+    Run first = host("web1", command).start();
+    Run second = host("web2", command).start();
+    const std::string output = output_of(first.wait()) + output_of(second.wait());
+
+    const ProcessResult late = host("web3", command).run();
+    CHECK_EXIT(late, exit_with(0));
+    return output + output_of(late);
+  }
+
+  /// The occurrences for which the job has run, one per line.
+  std::string dumps() const { return read_file(dir_.file("dumps")); }
+
+ private:
+  static std::string output_of(const ProcessResult& result) { return result.out + result.err; }
+
+  Launch host(const std::string& name, const std::string& command) {
+    time_.host = name;
+    return time_.launch({"-c", command}, "sh")
+        .cwd(dir_.path())
+        .env("PATH", dir_.path() + ":/usr/bin:/bin");
+  }
+
+  RedisServer server_;
+  VirtualTime time_{{}, {&server_}};
+  const TempDir dir_;
+};
+
+TEST_CASE("the crontab line with ssh keeps its schedule, and locks on the remote host") {
+  SshCallers callers;
+  CHECK(callers.run_night(0, ssh_command()) == "");
+  CHECK_SAFETY(lines_of(callers.dumps()).size() <= 1);
+  CHECK(callers.dumps() == "2030-01-07T02:30\n");
+}
+
+TEST_CASE("several hosts with the ssh line cause no mail on consecutive nights") {
+  SKIP_UNLESS(full_size());
+  SshCallers callers;
+  for (std::int64_t night = 0; night < 4; ++night) {
+    INFO(night);
+    CHECK(callers.run_night(night, ssh_command()) == "");
+  }
+
+  CHECK_SAFETY(lines_of(callers.dumps()).size() <= 4);
+  CHECK(callers.dumps() ==
+        "2030-01-07T02:30\n2030-01-08T02:30\n2030-01-09T02:30\n2030-01-10T02:30\n");
+}
+
+TEST_CASE("without the option for several hosts, the ssh line reports repeated starts") {
+  SKIP_UNLESS(full_size());
+  const std::string option = code_span(kLimitsPage, "Delegated work", "--max-delay");
+  const std::string command = replace_all(ssh_command(), option, "");
+
+  SshCallers callers;
+  CHECK(callers.run_night(0, command) == "");
+  CHECK(contains(callers.run_night(1, command), "repeated start skipped"));
 }
 
 }  // namespace
