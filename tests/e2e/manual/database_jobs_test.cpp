@@ -1,17 +1,17 @@
-// The recipe "Database jobs", on real PostgreSQL and MariaDB servers. The hosts use the recipe
-// "Retries on other hosts".
+// The recipe "Database jobs" on real PostgreSQL and MariaDB servers, if a job is stopped, repeated
+// or loses its host.
 #include <doctest/doctest.h>
+#include <fmt/format.h>
 #include <signal.h>
 
 #include <algorithm>
-#include <filesystem>
 #include <regex>
 #include <string>
 #include <tuple>
 #include <vector>
 
+#include "e2e/manual/database_job_hosts.h"
 #include "e2e/manual/database_servers.h"
-#include "e2e/recipes_zone.h"
 #include "support/document.h"
 #include "support/lock_run.h"
 #include "support/markdown.h"
@@ -21,98 +21,6 @@
 
 namespace redlock::test::database_jobs {
 namespace {
-
-using Kind = DatabaseServer::Kind;
-
-const std::string kInsert = DatabaseServer::kSlowInsert;
-
-std::string block_with(const std::string& text) {
-  return code_block(kLimitsPage, "Database jobs", text);
-}
-
-/// A shell script, and the content of the file job.sql.
-struct SqlJob {
-  std::string script;
-  std::string file;
-};
-
-/// The manual's job for `database`, with `work` as its statements.
-SqlJob with_key(const DatabaseServer& database, const std::string& work = kInsert + ";") {
-  if (database.kind() == Kind::postgresql) return {block_with("psql "), block_with("LOCAL") + work};
-  return {replace_all(block_with("mariadb "), " mydb ", " mysql "),
-          replace_all(block_with("COMMIT;"), "-- the work", work)};
-}
-
-/// The control: the same transaction, but without the key.
-SqlJob without_key(const DatabaseServer& database) {
-  SqlJob job = with_key(database);
-  job.file = replace_all(job.file, line_in(job.file, "job_run"), "");
-  return job;
-}
-
-/// Hosts that share a new lock server and empty tables, and start the same occurrence of a job.
-class Hosts {
- public:
-  Hosts(const DatabaseServer& database, const SqlJob& job) : database_(database) {
-    std::filesystem::create_symlink(binary(), dir_.file("redlock-run"));
-    std::filesystem::permissions(dir_.path(), std::filesystem::perms(0755));  // for su
-    install(job);
-    start_job_with("exec ./job");
-
-    database.reset();
-    database.execute("DROP TABLE IF EXISTS job_run");
-    database.execute(block_with("CREATE TABLE"));
-  }
-
-  void install(const SqlJob& job) const {
-    dir_.write("job", replace_all(job.script, "/srv/", "./"), 0755);
-    dir_.write("job.sql", job.file);
-  }
-
-  /// Sets the shell command that runs the job's script, ./job.
-  void start_job_with(const std::string& command) const {
-    dir_.write("backup", "#!/bin/sh\n" + command + "\n", 0755);
-  }
-
-  /// Prepares a shell command to run on a host.
-  Launch shell(const std::string& command) const {
-    return Launch({"sh", "-c", command})
-        .cwd(dir_.path())
-        .env("PATH", dir_.path() + ":" + database_.client_directory() + ":/usr/bin:/bin")
-        .env("REDLOCK_RUN_REDIS", lock_server_.url())
-        .env("TZ", zones_.first_night());
-  }
-
-  /// The command of the recipe's crontab line, with additional `options`.
-  Launch host(const std::string& options = "") const {
-    const std::string line = recipe("Retries on other hosts", "--attempts");
-    const std::string command = line.substr(line.find("redlock-run "));
-    return shell(replace_all(
-        replace_all(command, "redlock-run ", "exec redlock-run " + options + " "), "/srv/", "./"));
-  }
-
-  /// Starts a host, and returns once the database executes its statement.
-  Run start_first_attempt(const std::string& options = "") const {
-    Run run = host(options).start();
-    run.run_until([this] { return database_.running_inserts().size() == 1; });
-    return run;
-  }
-
-  void break_lock() const {
-    CHECK_EXIT(redlock(lock_server_, {"--break", "--yes", "backup"}).run(), exit_with(0));
-  }
-
-  void lose_lock_data() {
-    lock_server_.kill9();
-    lock_server_.restart_empty();
-  }
-
- private:
-  const DatabaseServer& database_;
-  RedisServer lock_server_;
-  const TempDir dir_;
-  const NightlyZones zones_;
-};
 
 // --- a stop before the commit --------------------------------------------------------------------
 
@@ -212,51 +120,6 @@ TEST_CASE("PostgreSQL: the statement of a stopped job is canceled") {
   }
 }
 
-// --- a failed statement --------------------------------------------------------------------------
-
-/// A job whose second statement fails must be rolled back, and run again once it is corrected. That
-/// statement is in another file, which the client reads with the command `include`.
-void check_failed_statement(const DatabaseServer& database, const std::string& include) {
-  const TempDir dir;
-  const std::string file = dir.write("included.sql", "DELETE FROM misspelled;\n");
-  const Hosts hosts(database, with_key(database, kInsert + ";\n" + include + " " + file));
-  database.finish_inserts();
-  const ProcessResult failed = hosts.host().run();
-  CHECK(failed.termination != exit_with(0));
-  CHECK(contains(failed.err, "misspelled"));
-
-  hosts.install(with_key(database));
-  const ProcessResult retried = hosts.host().run();
-  CHECK_EXIT(retried, exit_with(0));
-  CHECK(retried.out + retried.err == "");  // cron would mail it
-  CHECK(database.rows() == 1);
-}
-
-TEST_CASE("PostgreSQL: a failed statement does not count as done") {
-  SKIP_UNLESS(has_postgresql());
-  check_failed_statement(DatabaseServer(Kind::postgresql), "\\i");
-}
-
-TEST_CASE("MariaDB: a failed statement does not count as done") {
-  SKIP_UNLESS(has_mariadb());
-  check_failed_statement(DatabaseServer(Kind::mariadb), "source");
-}
-
-TEST_CASE("PostgreSQL: psql reports a failed statement only after the conversion") {
-  SKIP_UNLESS(full_size());
-  SKIP_UNLESS(has_postgresql());
-  const DatabaseServer database(Kind::postgresql);
-  const Hosts hosts(database, {"", "DELETE FROM misspelled;"});
-  const auto run_span = [&](const std::string& text) {
-    const std::string span =
-        code_span(kConvertPage, "Does status 0 mean that the work is done?", text);
-    return hosts.shell(replace_all(span, "FILE", "job.sql")).run();
-  };
-
-  CHECK_EXIT(run_span("psql -f"), exit_with(0));
-  CHECK_EXIT(run_span("ON_ERROR_STOP"), exit_with(3));
-}
-
 // --- a commit without a recorded success ---------------------------------------------------------
 
 /// Sends `signal`, which ends COMMAND but does not reach the client, and lets that client commit.
@@ -296,6 +159,14 @@ void lose_data_after_success(const DatabaseServer& database, Hosts& hosts) {
   hosts.lose_lock_data();
 }
 
+/// The control: the same transaction, but without the key.
+SqlJob without_key(const DatabaseServer& database) {
+  SqlJob job = with_key(database);
+  std::string& text = database.kind() == Kind::postgresql ? job.file : job.script;
+  text = replace_all(text, line_in(text, "job_run"), "");
+  return job;
+}
+
 using FirstAttempt = void (*)(const DatabaseServer&, Hosts&);
 
 /// `first_attempt` commits, but leaves no success on the lock server.
@@ -318,22 +189,6 @@ void check_retry_after_commit(const DatabaseServer& database, FirstAttempt first
   CHECK(database.rows() == 2);
 }
 
-/// Runs the calling test case once for each kind of server.
-Kind each_kind() {
-  Kind kind = Kind::postgresql;
-  SUBCASE("PostgreSQL") {
-    kind = Kind::postgresql;
-  }
-  SUBCASE("MariaDB") {
-    kind = Kind::mariadb;
-  }
-  return kind;
-}
-
-Requirement is_installed(Kind kind) {
-  return kind == Kind::postgresql ? has_postgresql() : has_mariadb();
-}
-
 TEST_CASE("a retry after a commit fails on the key; without the key, it writes a second row") {
   SKIP_UNLESS(full_size());
   const Kind kind = each_kind();
@@ -354,11 +209,21 @@ TEST_CASE("a retry fails on the key if a client under su -c has outlived its scr
   check_retry_after_commit(DatabaseServer(kind), commit_after_term_under_su);
 }
 
+TEST_CASE("MariaDB: a retry fails on the key even if the client's option file has force") {
+  SKIP_UNLESS(full_size());
+  SKIP_UNLESS(has_mariadb());
+  const DatabaseServer database(Kind::mariadb);
+  database.set_mariadb_client_option("force");
+
+  check_retry_after_commit(database, lose_data_after_success);
+}
+
 // --- a host that vanishes ------------------------------------------------------------------------
 
 /// Replaces the manual's timeouts of minutes with 3s.
 SqlJob with_short_timeouts(SqlJob job) {
   const std::regex timeout(R"(((tcp_\w+|idle_transaction_timeout) = '?)\d+)");
+  job.script = std::regex_replace(job.script, timeout, "$013");
   job.file = std::regex_replace(job.file, timeout, "$013");
   return job;
 }
@@ -392,6 +257,22 @@ TEST_CASE("a retry succeeds after a host has vanished with its transaction open"
   check_retry_after_vanishing(database, network, hosts, run);
 }
 
+const std::string kEndlessCopy = "\\copy invoice FROM PROGRAM 'sleep 600'";
+
+/// Starts a job whose work is kEndlessCopy. Returns once its host has acknowledged all data, so
+/// that only a keepalive can detect that the host is gone.
+Run start_copy(const DatabaseServer& database, const Network& network, const Hosts& hosts) {
+  const Launch sockets_to_hosts =
+      Launch({"ss", "-Htno", "not", "dst", Network::address(0)}).under(network.on_server_host());
+
+  Run run = hosts.host().start();
+  run.run_until([&] {
+    return database.execute("SELECT count(*) FROM pg_stat_progress_copy") == "1\n" &&
+           contains(sockets_to_hosts.run().out, "timer:(keepalive");
+  });
+  return run;
+}
+
 TEST_CASE("PostgreSQL: a retry succeeds after a host has vanished during \\copy") {
   SKIP_UNLESS(full_size());
   SKIP_UNLESS(is_privileged());
@@ -399,17 +280,50 @@ TEST_CASE("PostgreSQL: a retry succeeds after a host has vanished during \\copy"
   Network network;
   const DatabaseServer database(Kind::postgresql, &network);
   database.move_client_to(0);
-  const Hosts hosts(
-      database, with_short_timeouts(with_key(database, "\\copy invoice FROM PROGRAM 'sleep 600'")));
+  const Hosts hosts(database, with_short_timeouts(with_key(database, kEndlessCopy)));
 
-  // Once the host has acknowledged all data, only a keepalive can detect that it is gone.
-  const Launch sockets = Launch({"ss", "-Htno"}).under(network.on_server_host());
-  Run run = hosts.host().start();
-  run.run_until([&] {
-    return database.execute("SELECT count(*) FROM pg_stat_progress_copy") == "1\n" &&
-           contains(sockets.run().out, "timer:(keepalive");
-  });
+  Run run = start_copy(database, network, hosts);
   check_retry_after_vanishing(database, network, hosts, run);
+}
+
+/// The manual's settings for PgBouncer, with 2s in place of each minute.
+std::string short_pgbouncer_timeouts() {
+  std::string settings;
+  for (const std::string name : {"tcp_keepidle", "tcp_user_timeout"}) {
+    const std::string span = code_span(kLimitsPage, "Database jobs", name);
+    settings += fmt::format("{} = {}\n", name, std::stoi(value_in(span, name + " = ")) / 30);
+  }
+  return settings;
+}
+
+TEST_CASE("PgBouncer's timeouts end the transaction of a vanished host, but not of an idle one") {
+  SKIP_UNLESS(full_size());
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_postgresql());
+  SKIP_UNLESS(has_pgbouncer());
+  Network network;
+  DatabaseServer database(Kind::postgresql, &network);
+  database.start_pgbouncer(short_pgbouncer_timeouts());
+  database.move_client_to(0);
+
+  // The job keeps the manual's timeouts of minutes, so only those of PgBouncer can expire.
+  const Hosts hosts(database, with_key(database));
+
+  SUBCASE("a host that vanishes during a statement") {
+    Run run = hosts.start_first_attempt();
+    check_retry_after_vanishing(database, network, hosts, run);
+  }
+  SUBCASE("a host that vanishes during \\copy") {
+    hosts.install(with_key(database, kEndlessCopy));
+    Run run = start_copy(database, network, hosts);
+    check_retry_after_vanishing(database, network, hosts, run);
+  }
+  SUBCASE("a client that is idle for longer than the timeouts") {
+    hosts.install(with_key(database, "\\! sleep 6\n" + kInsert));
+    database.finish_inserts();
+    CHECK_EXIT(hosts.host().run(), exit_with(0));
+    CHECK(database.rows() == 1);
+  }
 }
 
 // --- the key -------------------------------------------------------------------------------------
@@ -424,9 +338,6 @@ TEST_CASE("the key is the name and the occurrence, and deleting its row permits 
   const auto succeeds = [&](const std::string& arguments) {
     return hosts.shell("redlock-run " + arguments).run().termination == exit_with(0);
   };
-
-  CHECK(!succeeds("billing ./job"));
-  CHECK(database.rows() == 0);
 
   CHECK(succeeds("--once-for 1 billing ./job"));
   CHECK(succeeds("--once-for 2 billing ./job"));

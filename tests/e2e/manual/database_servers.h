@@ -38,6 +38,10 @@ inline Requirement has_mariadb() {
   return server.met ? has_program("mariadb", "mariadb-client-core") : server;
 }
 
+inline Requirement has_pgbouncer() {
+  return has_program("pgbouncer", "pgbouncer");
+}
+
 /// A server that listens on a socket in a private directory. The constructor waits until it is
 /// ready. It and the queries fail the test if the server reports an error.
 class DatabaseServer {
@@ -76,11 +80,38 @@ class DatabaseServer {
   /// machine's configuration.
   std::string client_directory() const { return dir_.file("bin"); }
 
-  /// From now on, that client runs on this host of the network, and connects over TCP.
+  /// From now on, that client runs on this host of the network, and connects over TCP: to PgBouncer
+  /// if it has been started.
   void move_client_to(std::size_t host) const {
-    write_script("bin/" + client_name_,
-                 fmt::format("{} {} --host={}", fmt::join(network_->on_host(host), " "),
-                             client_command_, Network::address(0)));
+    write_script(
+        "bin/" + client_name_,
+        fmt::format("{} {} --host={} {}", fmt::join(network_->on_host(host), " "), client_command_,
+                    Network::address(0), pgbouncer_ ? "--port=6432" : ""));
+  }
+
+  /// Starts PgBouncer in transaction mode, with the additional lines `settings`, and waits until it
+  /// is ready. Requires PostgreSQL and a network.
+  void start_pgbouncer(const std::string& settings) {
+    // As for PostgreSQL, the keepalive interval is scaled down.
+    dir_.write("pgbouncer.ini", fmt::format(R"(
+[databases]
+postgres = host={0} user=app
+[pgbouncer]
+listen_addr = {0}
+listen_port = 6432
+unix_socket_dir = {1}
+auth_type = any
+pool_mode = transaction
+tcp_keepintvl = 1
+{2})",
+                                            Network::address(0), dir_.path(), settings));
+    start(pgbouncer_, as_owner({path_of("pgbouncer"), "pgbouncer.ini"}),
+          client("SELECT 1").args({"--port=6432"}));
+  }
+
+  /// Puts `option` into the MariaDB client's option file, which takes the place of ~/.my.cnf.
+  void set_mariadb_client_option(const std::string& option) const {
+    dir_.write("my.cnf", "[mysql]\n" + option + "\n");
   }
 
   /// Returns the values of the result, without headings.
@@ -90,7 +121,9 @@ class DatabaseServer {
     return result.out;
   }
 
-  int rows() const { return std::stoi(execute("SELECT count(*) FROM invoice")); }
+  int rows(const std::string& table = "invoice") const {
+    return std::stoi(execute("SELECT count(*) FROM " + table));
+  }
 
   /// The IDs of the sessions that are executing kSlowInsert.
   std::vector<std::string> running_inserts() const {
@@ -153,7 +186,9 @@ class DatabaseServer {
 
   void start_mariadb() {
     const std::string socket = "--socket=" + dir_.file("socket");
-    write_clients("mariadb", path_of("mariadb") + " --no-defaults --skip-ssl --database=mysql",
+    write_clients("mariadb",
+                  fmt::format("{} --defaults-file='{}' --skip-ssl --database=mysql",
+                              path_of("mariadb"), dir_.write("my.cnf", "")),
                   socket);
 
     const std::vector<std::string> options{"--no-defaults", "--datadir=" + dir_.file("data"),
@@ -191,7 +226,7 @@ class DatabaseServer {
     dir_.write(name, "#!/bin/sh\nexec " + command + " \"$@\"\n", 0755);
   }
 
-  /// Neither server runs as root.
+  /// None of the servers runs as root.
   Launch as_owner(const std::vector<std::string>& argv) const {
     const std::string user = std::to_string(Unprivileged::kUser);
     Launch launch(argv);
@@ -205,10 +240,13 @@ class DatabaseServer {
     REQUIRE_MESSAGE(result.termination == exit_with(0), result.out, result.err);
   }
 
-  void start(Launch command) {
+  void start(const Launch& command) { start(server_, command, client("SELECT 1")); }
+
+  /// Starts `command` as `process`, and waits until `probe` succeeds.
+  void start(std::optional<Run>& process, Launch command, const Launch& probe) const {
     if (network_) command.under(network_->on_server_host());
-    Run& server = server_.emplace(command.start());
-    const auto is_ready = [this] { return client("SELECT 1").run().termination == exit_with(0); };
+    Run& server = process.emplace(command.start());
+    const auto is_ready = [&] { return probe.run().termination == exit_with(0); };
     REQUIRE(wait_until([&] { return server.ended() || is_ready(); }, kComputeTimeout));
     REQUIRE_MESSAGE(!server.ended(), server.err());
   }
@@ -224,6 +262,7 @@ class DatabaseServer {
   std::string client_name_;
   std::string client_command_;
   std::optional<Run> server_;
+  std::optional<Run> pgbouncer_;
 };
 
 }  // namespace redlock::test

@@ -1,0 +1,180 @@
+// The recipe "Database jobs" with SQL files that were not written for it, or that fail.
+#include <doctest/doctest.h>
+
+#include <string>
+#include <vector>
+
+#include "e2e/manual/database_job_hosts.h"
+#include "e2e/manual/database_servers.h"
+#include "support/document.h"
+#include "support/lock_run.h"
+#include "support/test_size.h"
+
+namespace redlock::test::database_jobs {
+namespace {
+
+/// Starts a host, which must commit the key and one row, and give cron nothing to mail.
+void check_silent_success(const DatabaseServer& database, const Hosts& hosts) {
+  const ProcessResult result = hosts.host().run();
+  CHECK_EXIT(result, exit_with(0));
+  CHECK(result.out + result.err == "");
+  CHECK(database.rows() == 1);
+  CHECK(database.rows("job_run") == 1);
+}
+
+// --- existing files ------------------------------------------------------------------------------
+
+/// man(1) indents every line of a code block.
+SqlJob as_pasted_from_man(SqlJob job) {
+  const std::string margin(11, ' ');
+  job.script = margin + replace_all(job.script, "\n", "\n" + margin);
+  return job;
+}
+
+/// Each of `files` must write one row, both with the bare `client` and with the recipe.
+void check_existing_files(const DatabaseServer& database, const std::string& client,
+                          const std::vector<std::string>& files) {
+  for (const std::string& file : files) {
+    INFO(file);
+    CHECK_EXIT(Hosts(database, {"", file}).shell(client + " < job.sql").run(), exit_with(0));
+    REQUIRE(database.rows() == 1);
+
+    const SqlJob job = with_key(database, file);
+    for (const SqlJob& copy : {job, as_pasted_from_man(job)}) {
+      INFO(copy.script);
+      check_silent_success(database, Hosts(database, copy));
+    }
+  }
+}
+
+TEST_CASE("MariaDB: the work of a file is committed, however the file begins or ends") {
+  SKIP_UNLESS(full_size());
+  SKIP_UNLESS(has_mariadb());
+  const std::string insert = "INSERT INTO invoice SELECT n FROM staging";
+  const std::string byte_order_mark = "\xEF\xBB\xBF";
+  const DatabaseServer database(Kind::mariadb);
+  database.execute("CREATE VIEW staging AS SELECT 1 AS n");
+
+  check_existing_files(database, "mariadb",
+                       {
+                           insert + "\n",
+                           insert,
+                           insert + " WHERE n > 0\n",
+                           insert + ";\nexit\n",
+                           insert + ";\n\\q\n",
+                           insert + ";\n/* an unclosed comment\n",
+                           byte_order_mark + insert + ";\n",
+                           "DELIMITER //\nBEGIN NOT ATOMIC " + insert + "; END //\n",
+                       });
+}
+
+// Without these variables, a file that was written for the recipe of 1.4.17 would match no rows.
+TEST_CASE("MariaDB: a file can use @job and @occurrence") {
+  SKIP_UNLESS(full_size());
+  SKIP_UNLESS(has_mariadb());
+  const DatabaseServer database(Kind::mariadb);
+  const std::string file =
+      "INSERT INTO invoice SELECT 1 FROM DUAL WHERE @job = 'backup' AND @occurrence LIKE '%02:30';";
+
+  check_silent_success(database, Hosts(database, with_key(database, file)));
+}
+
+TEST_CASE("PostgreSQL: the work of a file is committed, however the file ends") {
+  SKIP_UNLESS(full_size());
+  SKIP_UNLESS(has_postgresql());
+  const std::string insert = "INSERT INTO invoice SELECT 1";
+
+  check_existing_files(
+      DatabaseServer(Kind::postgresql), "psql",
+      {insert + "\n", insert + ";\n\\q\n", "DO $$ BEGIN " + insert + "; END $$;\n"});
+}
+
+// --- failures ------------------------------------------------------------------------------------
+
+/// Runs `attempt`, which must fail with a message that contains `cause`, and commit nothing. The
+/// corrected job must then succeed for the same occurrence.
+void check_failure_and_retry(const DatabaseServer& database, const Hosts& hosts,
+                             const Launch& attempt, const std::string& cause) {
+  database.finish_inserts();
+  const ProcessResult failed = attempt.run();
+  CHECK(failed.termination != exit_with(0));
+  CHECK_MESSAGE(contains(failed.err, cause), failed.err);
+  CHECK(database.rows() == 0);
+  CHECK(database.rows("job_run") == 0);
+
+  hosts.install(with_key(database));
+  check_silent_success(database, hosts);
+}
+
+/// The job's second statement fails. It is in another file, which the client reads with the command
+/// `include`.
+void check_failed_statement(const DatabaseServer& database, const std::string& include) {
+  const TempDir dir;
+  const std::string file = dir.write("included.sql", "DELETE FROM misspelled;\n");
+  const Hosts hosts(database, with_key(database, kInsert + ";\n" + include + " " + file));
+  check_failure_and_retry(database, hosts, hosts.host(), "misspelled");
+}
+
+TEST_CASE("PostgreSQL: a failed statement does not count as done") {
+  SKIP_UNLESS(has_postgresql());
+  check_failed_statement(DatabaseServer(Kind::postgresql), "\\i");
+}
+
+TEST_CASE("MariaDB: a failed statement does not count as done") {
+  SKIP_UNLESS(has_mariadb());
+  check_failed_statement(DatabaseServer(Kind::mariadb), "source");
+}
+
+TEST_CASE("an error in the last statement commits nothing, with or without a semicolon") {
+  SKIP_UNLESS(full_size());
+  const Kind kind = each_kind();
+  SKIP_UNLESS(is_installed(kind));
+  const DatabaseServer database(kind);
+  if (kind == Kind::mariadb) database.set_mariadb_client_option("force");
+
+  for (const std::string last : {"DELETE FROM misspelled;\n", "DELETE FROM misspelled\n"}) {
+    INFO(last);
+    const Hosts hosts(database, with_key(database, kInsert + ";\n" + last));
+    check_failure_and_retry(database, hosts, hosts.host(), "misspelled");
+  }
+}
+
+TEST_CASE("a job whose file is missing fails, and commits nothing") {
+  SKIP_UNLESS(full_size());
+  const Kind kind = each_kind();
+  SKIP_UNLESS(is_installed(kind));
+  const DatabaseServer database(kind);
+  const Hosts hosts(database, with_key(database));
+
+  CHECK_EXIT(hosts.shell("rm job.sql").run(), exit_with(0));
+  check_failure_and_retry(database, hosts, hosts.host(), "job.sql");
+}
+
+TEST_CASE("a run without an occurrence fails, and commits nothing") {
+  SKIP_UNLESS(full_size());
+  const Kind kind = each_kind();
+  SKIP_UNLESS(is_installed(kind));
+  const DatabaseServer database(kind);
+  const Hosts hosts(database, with_key(database));
+
+  check_failure_and_retry(database, hosts, hosts.shell("redlock-run backup ./job"),
+                          "REDLOCK_OCCURRENCE");
+}
+
+TEST_CASE("PostgreSQL: psql reports a failed statement only after the conversion") {
+  SKIP_UNLESS(full_size());
+  SKIP_UNLESS(has_postgresql());
+  const DatabaseServer database(Kind::postgresql);
+  const Hosts hosts(database, {"", "DELETE FROM misspelled;"});
+  const auto run_span = [&](const std::string& text) {
+    const std::string span =
+        code_span(kConvertPage, "Does status 0 mean that the work is done?", text);
+    return hosts.shell(replace_all(span, "FILE", "job.sql")).run();
+  };
+
+  CHECK_EXIT(run_span("psql -f"), exit_with(0));
+  CHECK_EXIT(run_span("ON_ERROR_STOP"), exit_with(3));
+}
+
+}  // namespace
+}  // namespace redlock::test::database_jobs
