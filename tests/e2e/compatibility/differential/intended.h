@@ -298,6 +298,23 @@ inline std::vector<Intended> intended_since_120() {
 
       {"1.2.0"_v,
        "1.2.0"_v,
+       "as in 1.1.0, a run with --connect-timeout inf finds a success on a minority of the servers",
+       [](Comparison& c) {
+         const Job* job = c.scenario.job(c.step.name);
+         const bool is_done =
+             job != nullptr && (job->past == Past::id_done || job->past == Past::scheduled_done);
+         if (c.scenario.outage && c.step.has_value("--connect-timeout", {"inf"}) && is_done &&
+             c.has_release_given_up() && c.now.status == exit_with(0) && !c.now.ran)
+           c.allow_anything();
+       },
+       {.oldest = "1.1.0"_v,
+        .servers = Servers::three,
+        .outage = Outage{.servers = 2},
+        .jobs = {{"job", Past::id_done, "1.1.0"_v}},
+        .steps = {{{{"--connect-timeout", "inf"}, {"--once-for", "v1"}}, "job", {"./job"}}}}},
+
+      {"1.2.0"_v,
+       "1.2.0"_v,
        "a run that does not wait for the lock answers soon after the servers have returned",
        [](Comparison& c) {
          if (c.step.has_occurrence() && !c.step.has_value("--wait", {"1h", "inf"}) &&
@@ -781,6 +798,16 @@ inline std::vector<Intended> intended_since_010() {
            c.allow_anything();
        },
        {.steps = {{{{"--node-timeout", "0"}}, "job", {"./job"}}}}},
+
+      {"0.1.0"_v,
+       "0.1.0"_v,
+       "like a run, --check exits with 77 if the password command fails",
+       [](Comparison& c) {
+         if (c.step.has("--check") && c.step.has_value("--password-command", {"false"}) &&
+             c.old.status == exit_with(69) && c.now.status == exit_with(77))
+           c.old.status = c.now.status;
+       },
+       {.steps = {{{{"--check"}, {"--password-command", "false"}}}}}},
 
       {"0.1.0"_v,
        "0.1.0"_v,
