@@ -114,7 +114,7 @@ class Generator {
 
   static void add_step(Scenario& scenario, const Step& step) {
     // A run reports a dead holder only if it gets the same slot, which is random.
-    if (step.is_run() && step.has("--slots") && step.has("--quiet")) {
+    if (step.is_run() && step.has("--slots") && step.has_any({"--quiet", "--result-file"})) {
       std::erase_if(scenario.jobs, [&step](const Job& job) {
         return job.name == step.name && job.past == Past::slot_held && job.has_died();
       });
