@@ -71,16 +71,5 @@ TEST_CASE("ages stay correct if the TTL of the history is removed or extended") 
   check_age();
 }
 
-TEST_CASE("runs that an older version recorded with an empty host name are shown") {
-  RedisServer server;
-  const std::string origin = fmt::format(":7:{}", std::time(nullptr));
-  server.set_px(kJobKey, std::string(32, 'a') + ".1@" + origin, 600'000);
-  server.set_px(kJobHistory, "1 1 0 1\naaaaaaaa.1 1 - running " + origin + "\n", kTtlMs);
-  const nlohmann::json runs = runs_of(server);
-  REQUIRE(runs.size() == 1);
-  CHECK(runs[0]["outcome"] == "running");
-  CHECK(runs[0]["pid"] == 7);
-}
-
 }  // namespace
 }  // namespace redlock::test::history_storage

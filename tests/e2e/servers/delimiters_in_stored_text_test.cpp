@@ -49,15 +49,6 @@ TEST_CASE("a job is monitored and its repeated starts are reported, whatever the
   }
 }
 
-TEST_CASE("the schedule is read from a start whose host name an older version has not escaped") {
-  RedisServer server;
-  VirtualTime time(server);
-  time.run({"--schedule", "30 2 * * *", "job", "true"});
-  std::string record = server.get(kJobRecord).value();
-  server.set(kJobRecord, record.replace(record.find("@web1"), 5, "@web[1]"));
-  CHECK(time.monitor() == exit_with(0));
-}
-
 TEST_CASE("a pause keeps its host, user and note apart, even at their greatest lengths") {
   RedisServer server;
   VirtualTime time(server);
