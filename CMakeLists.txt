@@ -99,6 +99,15 @@ if(static_libc)
 endif()
 target_link_libraries(PkgConfig::HIREDIS INTERFACE ${openssl_libraries})
 
+set(fmt_library fmt::fmt)
+if(RR_STATIC)
+  set(fmt_library rr_fmt)
+  add_library(rr_fmt STATIC src/fmt_library.cpp)
+  target_include_directories(rr_fmt SYSTEM PUBLIC $<TARGET_PROPERTY:fmt::fmt,INTERFACE_INCLUDE_DIRECTORIES>)
+  target_link_libraries(rr_fmt PRIVATE rr_options rr_hardening)
+  set_target_properties(rr_fmt PROPERTIES CXX_VISIBILITY_PRESET hidden)
+endif()
+
 # ---- The program. scripts/check-layers applies the same dependency rules to the includes.
 
 # rr_add_layer(NAME LIBRARIES...): builds src/NAME as the static library rr_NAME.
@@ -117,8 +126,7 @@ function(rr_add_layer name)
   endif()
 endfunction()
 
-# Debian has no static fmt library.
-rr_add_layer(base $<IF:$<BOOL:${RR_STATIC}>,fmt::fmt-header-only,fmt::fmt>)
+rr_add_layer(base ${fmt_library})
 rr_add_layer(core rr_base)
 rr_add_layer(os rr_base)
 rr_add_layer(schedule rr_base)

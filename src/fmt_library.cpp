@@ -1,0 +1,9 @@
+// The compiled part of fmt, for a static build. Debian has no static fmt library, and in fmt's
+// header-only mode every source file would compile all of this again.
+#include <fmt/format-inl.h>
+
+// fmt/format.h declares these as extern templates.
+namespace fmt::detail {
+template thousands_sep_result<char> thousands_sep_impl<char>(locale_ref);
+template char decimal_point_impl<char>(locale_ref);
+}  // namespace fmt::detail
