@@ -38,7 +38,8 @@ constexpr OptionalPermission kOptionalPermissions[] = {
     {"cluster|slots",
      "the monitor and other listings fail, there is no fallback if the nodes in the URL fail, and "
      "the other masters are not checked"},
-    {"cluster|nodes asking readwrite", "runs and listings cannot follow a slot migration"},
+    {"cluster|nodes", "the monitor and other listings fail"},
+    {"asking readwrite", "runs and listings cannot follow a slot migration"},
 };
 
 /// The ACL pattern for the lock keys whose names match `names`. An ACL pattern cannot contain a

@@ -3,7 +3,8 @@
 namespace redlock::core {
 
 bool is_dropped(const Lease& lease, const Verdict& verdict) {
-  return lease.config().once && verdict.ending == Ending::held && !lease.is_held_for_occurrence();
+  return lease.config().once && verdict.ending == Ending::held && lease.last_held() &&
+         !lease.is_held_for_occurrence();
 }
 
 std::optional<Start> unfinished_last_attempt(const Lease& lease, const Verdict& verdict) {

@@ -13,7 +13,8 @@
 
 namespace redlock::core {
 
-/// Whether the run has given up its occurrence because the lock's holder is doing other work.
+/// Whether the run has given up its occurrence because the lock's holder is doing other work. If
+/// so, Lease::last_held() is that holder.
 bool is_dropped(const Lease& lease, const Verdict& verdict);
 
 /// The last start of an occurrence that has used up --attempts, if that start has no result.

@@ -111,8 +111,7 @@ void MonitoringCheck::add_overdue(const job::Job& job) {
     return add_line(job, kExitCheckFailed, "no runs recorded");
   if (!job.schedule) {
     return add_line(job, config::kExitConfig,
-                    "unknown: no run with --schedule is recorded, or only runs of version 1.0.0; "
-                    "use --within for this job");
+                    "unknown: no run with --schedule is recorded; use --within for this job");
   }
 
   const job::Answer overdue = job::is_overdue(job, *config_.inspect.overdue);
@@ -145,7 +144,7 @@ void MonitoringCheck::add_line(const job::Job& job, int code, const std::string&
   if (config_.output.json || (code == 0 && config_.output.log_level == LogLevel::error)) return;
 
   // A long run, or a problem without a known start, gets another topic, so that no earlier failure
-  // suppresses it. The topics must not change, because all versions share their notices.
+  // suppresses it. The topics must not change, because they are stored in the notices.
   const bool is_dated_failure = problem.since > kEpoch && !problem.is_long_run;
   const std::string topic = code == 0 ? "" : fmt::format("status {} {}", code, is_dated_failure);
   alerts_.push_back({.text = printable(job.name) + ": " + text,

@@ -29,7 +29,7 @@ std::optional<Mark> confirmed_mark(const Job& job, const JobCopies& copies,
   return marks[needed - 1];
 }
 
-/// Shortens the last period of `log` if an older version has ended that pause without storing so.
+/// Shortens the last period of `log` if that pause has ended without a mark.
 /// `refused` is the scheduled time of the last run that a pause has refused.
 void correct_last_period(store::PauseLog& log, const Job& job, WallTime refused) {
   WallTime& end = log.periods.back().end;
@@ -64,7 +64,7 @@ void merge_past_pauses(Job& job, const JobCopies& copies) {
   const WallTime refused = refusal ? refusal->details.due : kEpoch;
   if (!log.periods.empty()) correct_last_period(log, job, refused);
 
-  // A run was refused after the last period. That pause was set by an older version, or without
+  // A run was refused after the last period. That pause has no mark, as when it was set without
   // access to a record of the job, so it is unknown when it began.
   const WallTime logged_until = log.periods.empty() ? kEpoch : log.periods.back().end + kMaxEarly;
   if (refused > logged_until) {

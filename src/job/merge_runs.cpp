@@ -97,7 +97,7 @@ std::optional<Duration> agreed_start_age(const RunEntries& run, Duration by_host
 void add_run(std::vector<Run>& runs, store::HistoryEntry run, const Now& now) {
   const WallTime estimated = start_by_our_clock(run, now);
   const Seconds ahead = run.origin.since - estimated;
-  // Up to 1.3.0, a run stores the time of its release, which an outage can delay by a whole lease.
+  // The stored end may be the time of the release, which an outage can delay by a whole lease.
   const Seconds max_delay = run.took ? whole_seconds(core::kMaxAutoTtl) : Seconds(0);
   const bool is_plausible = ahead <= kMaxAhead && ahead >= -(kMaxBehind + max_delay);
 

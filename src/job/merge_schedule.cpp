@@ -180,7 +180,7 @@ core::Starts recent_starts(const store::OccurrenceRecord& record, std::size_t co
     }
   }
 
-  // Returns the starts only if they or a mark have a schedule; those of version 1.0.0 have none.
+  // Returns the starts only if they or a mark have a schedule; a start may lack its details.
   const bool has_mark = record.marks.schedule || record.marks.paused;
   return has_schedule || has_mark ? starts : core::Starts();
 }

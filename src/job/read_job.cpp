@@ -263,9 +263,9 @@ class JobReader : public client::Pipeline {
       if (!run.took && !copy.is_slot) slots.insert(run.slot);
     }
 
-    // Searches for more slots, because the history may have dropped a long run, and older versions
-    // write none. Skips that after an error: the result is unknown anyway, and a server that wants
-    // a password would hide that cause by closing the connection on this large request.
+    // Searches for more slots, because the history may have dropped a long run, or may not exist.
+    // Skips that after an error: the result is unknown anyway, and a server that wants a password
+    // would hide that cause by closing the connection on this large request.
     if (!is_listing_ && !copy.lock_failure) find_slots(copy);
 
     for (const std::uint32_t slot : slots)

@@ -11,9 +11,9 @@ namespace redlock::schedule {
 inline constexpr std::size_t kMaxCanonicalTextBytes = 300;
 
 /// A text that parse_schedule() reads as an expression with the same fields; it omits the DstRule.
-/// It has cron syntax, which version 1.1.0 can read, unless only a calendar expression can state
-/// the days. Printable ASCII of at most kMaxCanonicalTextBytes. Expressions with the same times can
-/// have different texts, so use compare_schedules() to compare them.
+/// It has cron syntax, unless only a calendar expression can state the days. Printable ASCII of at
+/// most kMaxCanonicalTextBytes. Expressions with the same times can have different texts, so use
+/// compare_schedules() to compare them.
 std::string canonical_text(const Expression& expression);
 
 }  // namespace redlock::schedule

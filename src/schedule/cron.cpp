@@ -173,7 +173,7 @@ Result<Elements> parse_field(std::string_view text, const FieldSyntax& syntax) {
 }
 
 /// True if the field has `?` or `N/STEP`, which only Kubernetes defines. Must be false for any text
-/// that 1.0.0 accepts, whose meaning would otherwise change. Also false for spellings that
+/// in the syntax of cron, whose meaning would otherwise change. Also false for spellings that
 /// Kubernetes merely tolerates, such as a trailing comma, which are usually typing errors.
 bool has_kubernetes_syntax(std::string_view text, const Elements& elements) {
   return contains_any(text, "?") || std::ranges::any_of(elements, &CronElement::is_open_range);

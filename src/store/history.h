@@ -77,7 +77,7 @@ struct History {
   /// Time since the first run that was ever recorded in this history.
   Duration age = {};
   std::vector<HistoryEntry> runs = {};
-  /// The last failure that was trimmed from `runs`. A run of an older version deletes it.
+  /// The last failure that was trimmed from `runs`, if the history has kept it.
   std::optional<HistoryEntry> trimmed_failure = {};
   /// Whether old entries may have been trimmed. It is true from 3/4 of the capacity, because a
   /// failed attempt displaces an entry and then removes its own, which leaves a gap.

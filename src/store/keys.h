@@ -34,8 +34,8 @@ bool allows_twin_keys(std::string_view prefix);
 bool fits_cluster(const LockKey& key);
 
 /// The key of the same lock in a Redis Cluster: KEY#N becomes {KEY}#N, as for slot N of KEY. That
-/// applies to any digits, even if split_slot() rejects them, because the released versions do the
-/// same and must find the same lock.
+/// applies to any digits, even if split_slot() rejects them. It must not change, or hosts would
+/// use different locks for one name.
 LockKey key_in_cluster(const LockKey& key);
 /// The lock name for `key`; nullopt if the key does not start with `prefix` or is auxiliary.
 std::optional<std::string> name_of(std::string_view key, std::string_view prefix);
@@ -58,7 +58,7 @@ std::string pause_key(const LockKey& key);
 /// Where the history of a lock is stored. A run uses the first that the server accepts; readers
 /// merge both keys.
 enum class HistoryKey {
-  standard,  ///< shared with all versions that keep a history
+  standard,  ///< for all servers that accept it
   tagged,    ///< for servers that hash the last braces (Redis Enterprise)
   none,      ///< no history is kept
 };

@@ -67,7 +67,7 @@ StartDetails parse_details(std::string_view text) {
 }
 
 StartDetails details_of(const core::Start& start) {
-  // Reads the note from the last " [", because older versions do not escape '[' in the host name.
+  // Reads the note from the last " [", because the host name may have an unescaped '['.
   const std::size_t open = start.token.rfind(" [");
   if (open == std::string::npos) return {};
   std::string_view text = std::string_view(start.token).substr(open + 2);

@@ -11,7 +11,7 @@
 
 namespace redlock::store {
 
-/// Archived starts and those of 1.0.0 have no details.
+/// A start may lack its details, and an archived one always does.
 struct StartDetails {
   /// schedule::canonical_text() and schedule::zone_name(); empty without --schedule, or if unknown.
   std::string schedule = {};
@@ -19,7 +19,7 @@ struct StartDetails {
   /// When the occurrence and the following one are due; kEpoch without --schedule.
   WallTime due = {};
   WallTime next_due = {};
-  /// Whether the schedule follows systemd's rule for daylight saving time. 1.1.0 ignores this.
+  /// Whether the schedule follows systemd's rule for daylight saving time.
   bool has_systemd_dst = false;
   /// How far the host's clock is ahead of the server's; nullopt if that is unknown.
   std::optional<Seconds> clock_offset = {};

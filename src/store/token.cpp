@@ -14,7 +14,7 @@ namespace {
 
 constexpr std::size_t kRunIdDigits = 32;
 constexpr std::string_view kNoteOpen = " [";
-/// With these limits a token stays below the 512 bytes at which all versions truncate it.
+/// With these limits a token stays below the 512 bytes at which the scripts truncate it.
 constexpr std::size_t kMaxHostBytes = 120;
 constexpr std::size_t kMaxUserBytes = 64;
 constexpr std::size_t kMaxNoteBytes = 256;
@@ -77,7 +77,7 @@ std::optional<Holder> parse_origin(std::string_view text) {
   const auto pid = take_last_number(text);
   if (!pid || *pid == 0) return std::nullopt;
 
-  // Only older versions store an empty host name; newer ones store "unknown".
+  // A stored host name may be empty.
   if (text.empty()) text = "unknown";
   const std::size_t open = text.ends_with(']') ? text.find(kNoteOpen) : std::string_view::npos;
   Holder holder{printable(text.substr(0, open), 255), *pid, from_unix(*since)};

@@ -165,7 +165,7 @@ void fuzz_marks(std::string_view text) {
       from_unix(parse_integer<std::uint32_t>(take_field(text, kSeparator)).value_or(0));
   const store::PauseLog written{.time = time,
                                 .periods = {{time, end == kEpoch ? kEndOfTime : end}}};
-  const std::string value = store::pause_log_command(LockKey("key"), written, end).back();
+  const std::string value = store::pause_log_command(LockKey("key"), written).back();
   const store::Marks before = store::parse_marks(text);
   const store::Marks after = store::parse_marks(
       fmt::format("{}\tcancelled 0.0@pause_end 0 {} {}", text, to_unix(time), value));

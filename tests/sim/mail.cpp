@@ -31,7 +31,7 @@ void Mailbox::on_run_end(const Host& host, const core::Verdict& verdict) {
   if (!core::is_routine(verdict)) return print({Mail::Kind::failure, host.index, id});
   if (id.empty()) return;
   const std::string run = run_name(host.run_id());
-  if (core::is_dropped(lease, verdict) && lease.last_held()) {
+  if (core::is_dropped(lease, verdict)) {
     const std::string& holder = lease.last_held().value().holder.id;
     report_once(host, {run, kSkipCause, id, holder}, {Mail::Kind::dropped, host.index, id}, "");
   }

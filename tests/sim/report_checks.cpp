@@ -22,7 +22,7 @@ void ReportChecks::on_run_end(const Host& host, const core::Verdict& verdict) {
   Facts& facts = facts_[host.command().occurrence];
   facts.started = true;
   const core::Lease& lease = host.run()->lease();
-  const bool is_blocked = core::is_dropped(lease, verdict) && lease.last_held();
+  const bool is_blocked = core::is_dropped(lease, verdict);
   facts.is_skipped |= is_blocked || verdict.ending == core::Ending::late;
   if (verdict.ending != core::Ending::paused) return;
   ++world_.counts.paused;

@@ -2,8 +2,8 @@
 -- starts and the order of the lines are kept. Returns an error, {INVALID_RECORD} or {OK}.
 --
 -- A result that arrives late must not undo this. A cancelled start therefore keeps its attempt
--- number, so that merge_start() in lib/occurrence.lua and version 1.0.0 ignore such a result. For
--- the same reason, starts that the key does not have are added.
+-- number, so that merge_start() in lib/occurrence.lua ignores such a result. For the same reason,
+-- starts that the key does not have are added.
 --#include lib/common.lua
 --#include lib/record.lua
 

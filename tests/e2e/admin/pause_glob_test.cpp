@@ -241,7 +241,8 @@ TEST_CASE("a job whose name has a wildcard stays addressable") {
   // Escaping gives a pause by name, also to a job that has not run.
   CHECK(fleet.json({"--pause", "1h", "a\\*"}).at("name") == "a*");
   CHECK(fleet.names({"--pause", "1m", "?\\*"}) == "a* ");
-  fleet.run({"--resume", "*"});
+  // A pattern never ends a pause by name, even if that name is the pattern itself.
+  for (const char* const glob : {"*", "a*"}) fleet.run({"--resume", glob});
   CHECK(fleet.names({"--list"}) == "a* ");
   CHECK(fleet.run({"--resume", "a\\*"}).out == "a*: resumed\n");
 }

@@ -349,7 +349,7 @@ TEST_CASE("the minimum ACL permissions for locking suffice to record and read th
   const ProcessResult all = run({"--history"});
   CHECK_EXIT(all, exit_with(77));
   CHECK(contains(all.err, "--history needs +scan"));
-  // The narrowest key patterns that work with the released version.
+  // The narrowest key patterns with which a run works.
   server.command({"ACL", "SETUSER", "cron", "resetkeys", "~lock:*", "~{lock:*}:fence"});
   CHECK_EXIT(run({"job", "true"}), exit_with(0));
   CHECK(contains(run({"--history", "job"}).out, "  ok\n"));

@@ -141,15 +141,14 @@ TEST_CASE("a dropped occurrence keeps its outcome, and the result file gives the
   CHECK(result["skip_reason"] == "held");
 }
 
-TEST_CASE("a plain lock, a pause and the cooldown of a host without --schedule are routine") {
+TEST_CASE("a cooldown is routine only for a run without an occurrence, and a pause for any run") {
   const RedisServer server;
   const OnceJob job(server);
   CHECK_EXIT(job.launch({"--once-per", "1h"}).run(), exit_with(0));
   CHECK(mail_of(job.launch({"-q", "-E", "0"})) == Args());
-  CHECK(mail_of(job.launch({"-q", "-E", "0", "--once-per", "1h", "--schedule", "@yearly"})) ==
-        Args());
-  // Without a scheduled time, nothing links the cooldown to the occurrence.
-  check_one_mail(mail_of(job.launch(cron("v2", {"--once-per", "1h"}))), phrase::kWasSkipped);
+  check_one_mail(
+      mail_of(job.launch({"-q", "-E", "0", "--once-per", "1h", "--schedule", "@yearly"})),
+      phrase::kWasSkipped);
   CHECK_EXIT(job.manage({"--pause", "1h"}), exit_with(0));
   CHECK(mail_of(job.launch(cron("x"))) == Args());
   CHECK(job.starts() == ";");

@@ -199,20 +199,23 @@ TEST_CASE("runner and guard have distinct process names") {
   CHECK_EXIT(run.wait(), exit_with(0));
 }
 
+TEST_CASE("variables cannot break a lock") {
+  RedisServer server;
+  server.set(kJobKey, "another program");
+
+  const ProcessResult result =
+      redlock(server, {"job"}).env("REDLOCK_RUN_BREAK", "1").env("REDLOCK_RUN_YES", "1").run();
+  CHECK_EXIT(result, exit_with(64));
+  CHECK(contains(result.err, "REDLOCK_RUN_BREAK: not supported as a variable"));
+  CHECK(server.exists(kJobKey));
+}
+
 TEST_CASE("an unknown variable causes a warning, and an empty REDLOCK_RUN_REDIS a usage error") {
   RedisServer server;
   const ProcessResult misspelt =
       redlock(server, {"job", "true"}).env("REDLOCK_RUN_TLL", "5s").run();
   CHECK_EXIT(misspelt, exit_with(0));
   CHECK(contains(misspelt.err, "REDLOCK_RUN_TLL: " + phrase::kUnknownVariable));
-  // Version 1.0.0 lacks these options, and runs the job despite their variables.
-  for (const std::string name : {"REDLOCK_RUN_MAX_DELAY", "REDLOCK_RUN_OVERDUE"}) {
-    const ProcessResult result =
-        redlock(server, {"-q", "job", "sh", "-c", "exit 3"}).env(name, "300").run();
-    CHECK_EXIT(result, exit_with(3));
-    CHECK(contains(result.err, name + ": " + phrase::kUnknownVariable +
-                                   ", ignored; this option is valid only on the"));
-  }
   const ProcessResult known = redlock(server, {"job", "true"})
                                   .env("REDLOCK_RUN_KILL_AFTER", "1s")
                                   .env("REDLOCK_RUN_PASSWORD", "")

@@ -322,7 +322,7 @@ TEST_CASE("inspection names the missing permission instead of reporting no locks
   CHECK(contains(output_at(deny("eval"), {"--list"}, 77), "'lock:job': NOPERM"));
   CHECK(contains(output_at(source.url("u:pw"), {"--list"}, 77), "'lock:job': NOPERM"));
   CHECK(contains(output_at(deny("cluster"), {"--list"}, 77), "+cluster|slots"));
-  CHECK(contains(output_at(deny("cluster|nodes"), {"--list"}, 0), "+cluster|nodes"));
+  CHECK(contains(output_at(deny("cluster|nodes"), {"--list"}, 77), "+cluster|nodes"));
   cluster.begin_migration(kJobKey, cluster.non_owner(kJobKey));
   for (const char* action : {"--status", "--list", "--history", "--break"}) {
     CHECK(contains(output_at(deny("asking"), {action, "job"}, 77), "'asking'"));

@@ -154,7 +154,7 @@ void use_occurrences(Fleet& fleet) {
   CHECK(contains(fleet.run({"-q", "--once-for", "a", "blocked", "true"}, 75).err, "was skipped"));
   CHECK(fleet.run({"-q", "--once-for", "b", "blocked", "true"}, 75).err == "");
   CHECK(fleet.json({"--history", "blocked"})["skipped"].size() == 2);
-  // At full size, a single server gets more IDs than the record of version 1.0.0 can hold.
+  // At full size, a single server gets more IDs than the record keeps outside the archives.
   const bool fills_record = fleet.servers.size() == 1 && is_full_size();
   std::string expected = "a;a;";
   for (int i = 0; i < (fills_record ? 70 : 2); ++i) {

@@ -168,7 +168,7 @@ class Sequence {
     request.attempt = core::Attempt(1);
     if (!run.occurrence.empty()) {
       request.start = {.attempt = request.attempt, .state = state, .result = "failure", .value = 1};
-      // Version 1.0.0 stores the token without details.
+      // A start may lack its details.
       if (run.is_old) request.start->token = run.token();
     }
     return evaluate(store::script_command(lease, request));
@@ -254,7 +254,7 @@ class Sequence {
     const store::PauseLog log{.time = now,
                               .periods = {{now - Seconds(pick(2)), now + Seconds(pick(2))}}};
     const redis::Command command =
-        pick(2) == 0 ? store::pause_log_command(key_, log, now)
+        pick(2) == 0 ? store::pause_log_command(key_, log)
                      : store::acknowledge_command(key_, {now - Seconds(pick(2)), now});
     evaluate(command);
     model_.set_mark(command, now_);

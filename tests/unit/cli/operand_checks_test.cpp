@@ -259,22 +259,30 @@ TEST_CASE("the recommended TTL is the shortest that is accepted") {
   }
 }
 
-TEST_CASE("a variable that takes effect is not reported as unknown, and errors name it") {
-  for (const std::string name : {"STATUS", "LIST", "HISTORY", "WITHIN", "BREAK", "YES", "CHECK"}) {
+TEST_CASE("the variable of an option that belongs on the command line is a usage error") {
+  for (const std::string name :
+       {"SCHEDULE", "ONCE_FOR", "ATTEMPTS", "MAX_DELAY", "STATUS", "LIST", "HISTORY", "OVERDUE",
+        "WITHIN", "REMIND", "BREAK", "PAUSE", "RESUME", "FORGET", "YES", "CHECK"}) {
     const std::string variable = "REDLOCK_RUN_" + name;
-    std::string entry = variable + "=0";
+    CAPTURE(variable);
+    for (const Words& args : {Words{"job"}, Words{"job", "true"}}) {
+      const UsageError error = usage_error(args, {{variable, "1"}});
+      CHECK(error.code == 64);
+      CHECK(error.message.starts_with(variable + ": not supported as a variable; unset it"));
+    }
+
+    // The error is the only message, and an empty variable counts as unset.
+    std::string entry = variable + "=1";
     char* const environment[] = {entry.data(), nullptr};
     CHECK(unknown_variables(environment).empty());
-    check_error_hint({"job", "true"}, variable, {{variable, "1"}});
+    CHECK(accepted_config({"job", "true"}, {{variable, ""}}).action == config::Action::run);
   }
-  CHECK(accepted_config({"job"}, {{"REDLOCK_RUN_STATUS", "1"}}).action == config::Action::status);
-  CHECK(accepted_config({"--break", "job"}, {{"REDLOCK_RUN_YES", "1"}}).inspect.assume_yes);
 }
 
-TEST_CASE("no variable pauses, resumes or forgets a job") {
-  for (const std::string name : {"PAUSE", "RESUME", "FORGET"}) {
-    check_error_hint({"job"}, "not supported as a variable", {{"REDLOCK_RUN_" + name, "1"}});
-  }
+TEST_CASE("such a variable is ignored if its option is on the command line") {
+  const config::Config config =
+      accepted_config({"--once-for", "v2", "job", "true"}, {{"REDLOCK_RUN_ONCE_FOR", "v1"}});
+  CHECK(config.lock.occurrence.id == "v2");
 }
 
 }  // namespace

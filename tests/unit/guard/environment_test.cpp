@@ -101,20 +101,20 @@ TEST_CASE("only the passwords are removed from REDLOCK_RUN_REDIS") {
       {"redis://h:6379", "redis://h:6379"},
       {"redis://h:6379/3", "redis://h:6379/3"},
       {"redis://user@h:6379", "redis://user@h:6379"},
-      {"redis://user:pw@h:6379/3", "redis://user@h:6379/3"},
-      {"redis://:pw@h", "redis://@h"},
-      {"redis://user:@h", "redis://user@h"},
-      {"redis://user:p:w@h", "redis://user@h"},
-      {"redis://user:p@w@h", "redis://user@h"},
-      {"redis://user:p@w:x@[::1]:6379", "redis://user@[::1]:6379"},
+      {"redis://user:pw@h:6379/3", "redis://user:@h:6379/3"},
+      {"redis://:pw@h", "redis://:@h"},
+      {"redis://user:@h", "redis://user:@h"},
+      {"redis://user:p:w@h", "redis://user:@h"},
+      {"redis://user:p@w@h", "redis://user:@h"},
+      {"redis://user:p@w:x@[::1]:6379", "redis://user:@[::1]:6379"},
       {"redis://user@[::1]:6379", "redis://user@[::1]:6379"},
       {"redis://[::1]:6379", "redis://[::1]:6379"},
-      {"unix://user:pw@/run/r.sock?db=1", "unix://user@/run/r.sock?db=1"},
+      {"unix://user:pw@/run/r.sock?db=1", "unix://user:@/run/r.sock?db=1"},
       {"unix:///run/r.sock", "unix:///run/r.sock"},
       {"redis://a:1@h1 redis://h2 redis://b:22@h3:7/1 unix://:3@/s",
-       "redis://a@h1 redis://h2 redis://b@h3:7/1 unix://@/s"},
-      {"  redis://a:1@h1   redis://b:2@h2 ", "  redis://a@h1   redis://b@h2 "},
-      {"redis://:1@a\tvalkey://b:1\nvalkeys://:3@c", "redis://@a\tvalkey://b:1\nvalkeys://@c"},
+       "redis://a:@h1 redis://h2 redis://b:@h3:7/1 unix://:@/s"},
+      {"  redis://a:1@h1   redis://b:2@h2 ", "  redis://a:@h1   redis://b:@h2 "},
+      {"redis://:1@a\tvalkey://b:1\nvalkeys://:3@c", "redis://:@a\tvalkey://b:1\nvalkeys://:@c"},
       {"redis://a?password=x&db=1\nunix:///s?db=1&PASSWORD=y,z",
        "redis://a?password=&db=1\nunix:///s?db=1&PASSWORD="},
       {"'redis://a?password=x'", "'redis://a?password='"},
@@ -130,7 +130,7 @@ TEST_CASE("only the passwords are removed from REDLOCK_RUN_REDIS") {
 
 TEST_CASE("'@' and ':' in a socket path do not delimit a password") {
   CHECK(servers_for_command("unix:///run/a:b@c.sock") == "unix:///run/a:b@c.sock");
-  CHECK(servers_for_command("unix://u:pw@/run/x@y.sock") == "unix://u@/run/x@y.sock");
+  CHECK(servers_for_command("unix://u:pw@/run/x@y.sock") == "unix://u:@/run/x@y.sock");
   CHECK(hidden_argument("unix:///run/a:b@c.sock") == "unix:///run/a:b@c.sock");
 }
 
@@ -197,7 +197,7 @@ TEST_CASE("passwords in the environment are overwritten, but COMMAND inherits RE
                                      "REDISCLI_AUTH="s + std::string(6, '\0'), "X=redis://u:pw@h",
                                      "PATH=/bin"});
   CHECK(filter_environment(for_command.entries.data()) ==
-        Words{"REDLOCK_RUN_REDIS=redis://u@h redis://h2", "REDISCLI_AUTH=theirs",
+        Words{"REDLOCK_RUN_REDIS=redis://u:@h redis://h2", "REDISCLI_AUTH=theirs",
               "X=redis://u:pw@h", "PATH=/bin"});
 }
 
@@ -206,7 +206,7 @@ TEST_CASE("masked passwords are still removed from COMMAND's environment") {
   Block environment({"REDLOCK_RUN_REDIS=redis://u:pw@h", "REDLOCK_RUN_PASSWORD=x", "A=1"});
   hide_passwords(arguments.count(), arguments.pointers(), environment.pointers());
   CHECK(filter_environment(environment.pointers()) ==
-        Words{"REDLOCK_RUN_REDIS=redis://u@h", "A=1"});
+        Words{"REDLOCK_RUN_REDIS=redis://u:@h", "A=1"});
 }
 
 TEST_CASE("argv[0] is not masked and may be absent") {

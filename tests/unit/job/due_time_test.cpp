@@ -436,26 +436,6 @@ TEST_CASE("a pause that an older version has ended without a mark does not cover
   CHECK(job.due(night(31)) == night(4));
 }
 
-TEST_CASE("version 1.1.0 reads the end of the pause, unless the job is behind") {
-  Nightly job = healthy();
-  // The first field of the mark's value.
-  const auto excused = [&job](const test::PauseCommand& command, Duration remaining) {
-    const std::vector<redis::Command> marks =
-        command.target(job.at(command.now)).mark_commands(from_unix(command.now), remaining);
-    const std::string& value = marks.at(0).back();
-    return value.substr(0, value.find(' '));
-  };
-  const Time before = night(1) - kHour;
-  const Time behind = night(1) + kHour;
-  const Duration day = Duration::seconds(kDay);
-  CHECK(excused({"*", before, before + kDay}, day) == std::to_string(before + kDay));
-  CHECK(excused({"*", before, test::kEndless}, Duration::infinite()) == "inf");
-  CHECK(excused({"*", behind, behind + kDay}, day) == std::to_string(night(1) - 1));
-  CHECK(excused({"", behind, behind + kDay}, day) == std::to_string(behind + kDay));
-  job.pause(before, test::kEndless);
-  CHECK(excused({"*", behind}, Duration()) == std::to_string(behind));
-}
-
 TEST_CASE("a pause that leaves only the mark of a refused run excuses its time, but no failure") {
   Nightly job = healthy();
   job.pause_without_mark(night(1) - kHour, night(1) + kMinute);
@@ -703,8 +683,7 @@ TEST_CASE("marks from the future are ignored") {
   Nightly job = healthy();
   const store::PauseLog future{.time = from_unix(night(30)),
                                .periods = {{from_unix(night(0)), from_unix(night(31))}}};
-  job.server.set_mark(store::pause_log_command(LockKey("job"), future, from_unix(night(31))),
-                      night(1));
+  job.server.set_mark(store::pause_log_command(LockKey("job"), future), night(1));
   job.pause_without_mark(night(1) - 1, night(1) + 1);
   job.skew = 30 * kDay;
   job.expression = "0 2 1 * *";

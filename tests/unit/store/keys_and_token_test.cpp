@@ -83,7 +83,7 @@ TEST_CASE("a number that no slot can have is part of the name") {
   }
 }
 
-TEST_CASE("in a cluster, such a name keeps the key that the released versions use") {
+TEST_CASE("in a cluster, such a name has the key of a slot") {
   for (const std::string number : {"0", "01", "1001", "4294967297"}) {
     const LockKey key = key_in_cluster(LockKey("lock:a#" + number));
     CHECK(key.get() == "{lock:a}#" + number);
