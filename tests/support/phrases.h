@@ -1,8 +1,8 @@
 // The phrases of the program's messages that three or more test files expect, grouped by the source
 // file that prints them. To reword one, change that file and this one.
 //
-// A test spells a phrase out only if it comes from elsewhere: from a released version, a stored
-// value, or another message with the same words.
+// A test spells a phrase out only if it comes from elsewhere: from the previous release, a
+// stored value, or another message with the same words.
 #pragma once
 
 #include <string>

@@ -3,7 +3,6 @@
 #include <doctest/doctest.h>
 
 #include <cstdlib>
-#include <cstring>
 #include <filesystem>
 #include <fstream>
 #include <string>
@@ -27,21 +26,9 @@ class Servers {
   Cluster cluster_{1};
 };
 
-/// The first format that has `state`. 5 stands for "4, extended".
-int first_format_of(const std::string& state) {
-  const auto is_in = [&state](const char* names) { return in_comma_list(state, names); };
-  if (is_in("calendar,reminded")) return 5;
-  if (is_in("bracket_in_host_name,too_late,paused_by_glob,acknowledged")) return 4;
-  if (state.starts_with("scheduled_") || state.starts_with("id_") || state.starts_with("pause") ||
-      is_in("many_ids,twin_names,both_history_keys"))
-    return 3;
-  return 1;
-}
-
-Json record_fixture(Servers& servers, int format) {
-  Json fixture{{"format", std::min(format, kFormat)}};
+Json record_fixture(Servers& servers) {
+  Json fixture{{"format", kFormat}};
   for (const auto& [state, write] : kStates) {
-    if (first_format_of(state) > format) continue;
     CAPTURE(state);
     Site site = servers.site_for(state);
     fixture["states"][state] = to_fixture(write_state(state, site));
@@ -69,12 +56,10 @@ TEST_CASE("this version reads and writes each state that a release has stored") 
   }
 }
 
-// RR_BINARY selects an earlier release as the writer, and RR_FIXTURE_FORMAT gives its format.
-TEST_CASE("a fixture can be recorded") {
+TEST_CASE("a fixture of this version passes the same checks") {
   Servers servers;
-  const char* const format = std::getenv("RR_FIXTURE_FORMAT");
-  const Json fixture = record_fixture(servers, format == nullptr ? 5 : std::stoi(format));
-  if (format == nullptr) check_fixture(servers, fixture);
+  const Json fixture = record_fixture(servers);
+  check_fixture(servers, fixture);
 
   // scripts/record-fixture keeps this file if the test passes.
   if (const char* const path = std::getenv("RR_FIXTURE"))

@@ -195,37 +195,5 @@ TEST_CASE("the three examples run the same programs before and after, and stop a
   }
 }
 
-/// The two beginnings of a script in the manual of 1.3.0. SHELL stands for the shell and its
-/// options.
-constexpr const char* kHasLockForm =
-    R"sh(#!/usr/bin/env -S HAS_LOCK=1 redlock-run -E 1 import-lock -- SHELL
-[ "${HAS_LOCK-}" ] || { echo "execute this script directly" >&2; return 64 2> /dev/null || exit 64; }
-unset HAS_LOCK
-)sh";
-constexpr const char* kUnderLockForm = R"sh(#!SHELL
-if [ -z "${UNDER_LOCK-}" ]; then
-  [ -z "${UNDER_LOCK+set}" ] && sed -n '1{/^#!/!q;};2p' "$0" | grep -q UNDER_LOCK ||
-    { echo "$0: the lock must start on line 2 of an executed #! script" >&2; exit 64; }
-  shell=$(tr '\0' '\n' < /proc/$$/cmdline | me=$0 awk '$0 == ENVIRON["me"] { end = 1 } !end')
-  exec env UNDER_LOCK=1 redlock-run -E 1 import-lock -- $shell "$0" "$@"
-fi
-unset UNDER_LOCK; UNDER_LOCK=
-)sh";
-
-TEST_CASE("scripts that were converted with the whole-script recipes of 1.3.0 keep working") {
-  SKIP_UNLESS(is_privileged());
-  const ScriptHostWithShells host;
-  for (const std::string& shell : kScriptShells) {
-    const FlockScript script{shell + " -e", "",
-                             "printf '[%s]' \"$0\" \"$@\"\ncat\nfalse\necho continued\n"};
-    for (const char* form : {kHasLockForm, kUnderLockForm}) {
-      const std::string converted =
-          replace_all(form, "SHELL", script.shell) + kLogLock + script.work;
-      host.check_equivalent(script.text(), converted,
-                            {"PATH=/usr/local/bin:/usr/bin:/bin", "./script"});
-    }
-  }
-}
-
 }  // namespace
 }  // namespace redlock::test

@@ -68,7 +68,7 @@ TEST_CASE("MariaDB: the work of a file is committed, however the file begins or 
                        });
 }
 
-// Without these variables, a file that was written for the recipe of 1.4.17 would match no rows.
+// Without these variables, a file that uses them would silently match no rows.
 TEST_CASE("MariaDB: a file can use @job and @occurrence") {
   SKIP_UNLESS(full_size());
   SKIP_UNLESS(has_mariadb());

@@ -21,16 +21,6 @@ const std::string kDumpAlert = R"(alertname="JobWithoutSuccess",name="dump")";
 const std::string kExportAlert = R"(alertname="HistoryExportStale")";
 const std::string kOverdueAlert = R"(alertname="JobOverdue",name="report")";
 
-/// The export script that the manual of version 1.0.0 has recommended.
-constexpr const char* kJqExporter = R"script(file=/srv/jobs.prom
-[ -e "$file" ] || echo redlock_history_export_timestamp_seconds 0 > "$file"
-redlock-run --history --json > "$file.json" &&
-  TZ=UTC jq -r '"redlock_history_export_timestamp_seconds \(now | floor)", (.[] |
-    select(.last_success or any(.runs[]; .outcome != "running" or (.started | fromdate) < now - 86400)) |
-    "redlock_history_last_success_timestamp_seconds{name=\(.name | gsub("[[:cntrl:]]"; "?") | tojson)} \(
-      .last_success // "1970-01-01T00:00:00Z" | fromdate)")' "$file.json" > "$file.new" &&
-  mv "$file.new" "$file")script";
-
 /// The command in the only line of `crontab` that runs redlock-run.
 std::string monitoring_command(const std::string& crontab) {
   const std::string line = line_in(crontab, "redlock-run ");
@@ -204,24 +194,6 @@ TEST_CASE("monitoring: the Nagios plugin reports OK, CRITICAL and UNKNOWN") {
   CHECK_EXIT(host.shell(run_due_earlier() + "report false").run(), exit_with(1));
   check_result(plugin.run(), 2, "CRITICAL: report: " + phrase::kOverdueBy);
   check_result(Launch(plugin).env("REDLOCK_RUN_REDIS", "redis://lock-1").run(), 3, "UNKNOWN: ");
-}
-
-TEST_CASE("monitoring: the jq script of version 1.0.0 still works, and the export takes its file") {
-  SKIP_UNLESS(is_privileged());
-  SKIP_UNLESS(has_program("promtool", "prometheus"));
-  MonitoringHost host;
-  host.selected_job = "dump";
-  CHECK_EXIT(host.shell("redlock-run dump false").run(), exit_with(1));
-  CHECK_EXIT(host.shell(run_due_earlier() + "report true").run(), exit_with(0));
-  CHECK_EXIT(host.shell(kJqExporter).run(), exit_with(0));
-  CHECK(contains(host.metrics(), R"(last_success_timestamp_seconds{name="report"} 1)"));
-  host.check_alerts({kDumpAlert});
-  host.check_alerts({kDumpAlert, kExportAlert}, 11);
-
-  const std::string metrics = host.export_metrics();
-  const std::string sample = "redlock_history_last_success_timestamp_seconds{name=\"dump\"} 0\n";
-  CHECK(metrics.find(sample) == metrics.rfind(sample));
-  host.check_alerts({kDumpAlert});
 }
 
 TEST_CASE("monitoring: the alert fires for a selected job whose history was evicted") {

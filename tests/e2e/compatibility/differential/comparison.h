@@ -1,4 +1,4 @@
-// Compares one step of a release with the same step of this version.
+// Compares one step of the previous release with the same step of this version.
 #pragma once
 
 #include <algorithm>
@@ -13,22 +13,10 @@ struct Comparison {
   const Step& step;
   Observation old;
   Observation now;
-  /// The previous step, and its result in this version; nullptr for the first step.
-  const Step* previous = nullptr;
-  const Observation* previous_result = nullptr;
   /// The servers have been left in different states, so later steps cannot be compared.
   bool diverged = false;
 
   bool reports(const std::string& phrase) const { return any_contains(now.errors, phrase); }
-  bool follows_exec_error() const {
-    return previous != nullptr && previous_result->could_not_execute();
-  }
-
-  /// False if the step certainly finds its lock free.
-  bool may_be_blocked() const {
-    const Job* job = scenario.job(step.name);
-    return scenario.holder || previous != nullptr || (job != nullptr && job->may_block());
-  }
 
   void allow_anything() {
     old = now;
@@ -42,8 +30,8 @@ struct Comparison {
     return now.end == End::still_waiting && step.has_value("--wait", {"1h", "inf"}) &&
            job != nullptr && job->may_block();
   }
-  /// True if the release has given up during the outage. On a busy machine, even a brief one can
-  /// outlast the second for which a release retries. Only the result shows that; see End.
+  /// True if `old` has given up during the outage. On a busy machine, even a brief one can
+  /// outlast the second for which a run retries. Only the result shows that; see End.
   bool has_release_given_up() const {
     if (scenario.outage->length != Outage::Length::brief) return old.end < End::after_return;
     if (step.has_value("--on-error", {"skip"}) && old.status == exit_with(75)) return true;
@@ -58,12 +46,6 @@ struct Comparison {
   void allow_members(const std::string& prefix) {
     std::erase_if(old.members,
                   [&](const auto& member) { return member.first.starts_with(prefix); });
-  }
-  void allow_new_lines(const std::string& phrase) {
-    if (!any_contains(old.output, phrase)) erase_lines(now.output, phrase);
-  }
-  void allow_new_ending(const std::string& phrase) {
-    for (std::string& line : now.output) line = line.substr(0, line.find(phrase));
   }
   void allow_new_error(const std::string& phrase) {
     if (old.errors.empty()) erase_lines(now.errors, phrase);

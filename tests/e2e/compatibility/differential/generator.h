@@ -1,4 +1,4 @@
-// Generates random scenarios. After a release, add its options here, with that release as `since`.
+// Generates random scenarios. After a release, add its new options here.
 #pragma once
 
 #include <cstdint>
@@ -14,7 +14,6 @@ struct Option {
   const char* name;
   /// Empty for a flag.
   Words values = {};
-  Version since = "0.1.0"_v;
 };
 
 class Generator {
@@ -22,9 +21,7 @@ class Generator {
   explicit Generator(std::uint64_t seed) : random_(seed) {}
 
   Scenario next() {
-    oldest_ = pick(
-        {"0.1.0"_v, "0.1.0b"_v, "1.0.0"_v, "1.0.0"_v, "1.0.0"_v, "1.1.0"_v, "1.2.0"_v, "1.3.0"_v});
-    Scenario scenario{.oldest = oldest_, .servers = servers()};
+    Scenario scenario{.servers = servers()};
     const std::string name = chance(35) ? pick(kWildcardNames) : pick(kPlainNames);
     const bool has_holder = scenario.servers == Servers::one && chance(12);
     if (has_holder) scenario.holder = holder(name);
@@ -66,7 +63,7 @@ class Generator {
 
   inline static const std::vector<Option> kRunOptions{
       {"--ttl", {"40", "1m", "1h30m", "45000ms", "60.5", "1d"}},
-      {"--ttl", {"auto"}, "1.3.0"_v},
+      {"--ttl", {"auto"}},
       {"--slots", {"1", "2", "3"}},
       {"--min-hold", {"0", "2h"}},
       {"--once-per", {"10h", "1d"}},
@@ -87,19 +84,18 @@ class Generator {
       {"--close"},
       {"--verbose"},
       {"--json"},
-      {"--forward", {"all", "main"}, "1.0.0"_v},
-      {"--note", {"deploy 7", "https://ci:secret@host/1"}, "1.0.0"_v}};
+      {"--forward", {"all", "main"}},
+      {"--note", {"deploy 7", "https://ci:secret@host/1"}}};
   inline static const std::vector<Option> kCommonOptions{{"--prefix", {"lock:", "other:", ""}},
                                                          {"--slots", {"2"}},
                                                          {"--conflict-exit-code", {"0", "9"}},
                                                          {"--node-timeout", {"3s"}},
                                                          {"--insecure"},
-                                                         {"--connect-timeout", {"0.5"}, "1.0.0"_v}};
-  /// Variables that no release has taken from the environment, or not every release.
+                                                         {"--connect-timeout", {"0.5"}}};
+  /// Variables that are mistyped, or whose options belong on the command line.
   inline static const std::vector<Setting> kStrayVariables{
-      {"--max-delay", "300"}, {"--max-delay", "1h"}, {"--overdue", "15m"},
-      {"--attempts", "2"},    {"--once-for", "v1"},  {"--within", "1h"},
-      {"--forward", "main"},  {"--timeout", "5"},    {"--tll", "1m"}};
+      {"--max-delay", "300"}, {"--max-delay", "1h"}, {"--overdue", "15m"}, {"--attempts", "2"},
+      {"--once-for", "v1"},   {"--within", "1h"},    {"--timeout", "5"},   {"--tll", "1m"}};
 
   // The distributions of <random> differ between libraries, and a seed must be portable.
   bool chance(unsigned percent) { return random_() % 100 < percent; }
@@ -130,38 +126,31 @@ class Generator {
   }
 
   Job job(const std::string& name, bool must_be_free) {
-    Job result{name, Past::succeeded, oldest_};
-    if (chance(25)) result.writer = std::min(oldest_, pick({"0.1.0"_v, "0.1.0b"_v, "1.0.0"_v}));
     std::vector<Past> pasts{Past::succeeded, Past::succeeded, Past::failed, Past::recovered};
     if (!must_be_free) {
-      pasts.insert(pasts.end(), {Past::cooldown, Past::held, Past::slot_held, Past::foreign_key});
-      if (result.writer >= "1.0.0"_v) {
-        pasts.insert(pasts.end(),
-                     {Past::scheduled_done, Past::scheduled_failed, Past::scheduled_held,
-                      Past::id_done, Past::id_failed, Past::paused});
-      }
-      if (result.writer >= "1.1.0"_v) pasts.push_back(Past::paused_by_glob);
+      pasts.insert(pasts.end(),
+                   {Past::cooldown, Past::held, Past::slot_held, Past::foreign_key,
+                    Past::scheduled_done, Past::scheduled_failed, Past::scheduled_held,
+                    Past::id_done, Past::id_failed, Past::paused, Past::paused_by_glob});
     }
-    result.past = pick(pasts);
-    // A history expires after 90 days. The clock of 0.1.0b cannot be set: see schedule_time().
-    if (result.writer != "0.1.0b"_v) result.days_ago = pick({0, 0, 0, 3, 100, 100});
-    return result;
+    // A history expires after 90 days.
+    return {name, pick(pasts), pick({0, 0, 0, 3, 100, 100})};
   }
 
   Step holder(const std::string& name) {
     Step step{.name = name, .command = {"-c", chance(70) ? "echo; cat" : "echo; cat; exit 4"}};
-    if (oldest_ >= "1.0.0"_v && chance(30)) step.settings.push_back(occurrence());
+    if (chance(30)) step.settings.push_back(occurrence());
     return step;
   }
 
   Step run(const std::string& name, bool waits) {
     Step step{.name = name};
     add_options(step, kRunOptions, pick({0, 1, 1, 2, 3}));
-    if (oldest_ >= "1.0.0"_v && chance(45)) {
-      const bool is_timer = chance(oldest_ >= "1.2.0"_v ? 30 : 4);
+    if (chance(45)) {
+      const bool is_timer = chance(30);
       step.settings.push_back(is_timer ? Setting{"--schedule", daily_calendar()} : occurrence());
       if (chance(30)) step.settings.push_back({"--attempts", pick({"1", "2", "inf"})});
-      if (oldest_ >= "1.1.0"_v && step.has("--schedule") && chance(40))
+      if (step.has("--schedule") && chance(40))
         step.settings.push_back({"--max-delay", pick({"10m", "1d", "inf"})});
     }
     if (chance(25)) step.settings.push_back({"--result-file", "result.json", form()});
@@ -193,18 +182,17 @@ class Generator {
 
   Step inspection(const std::string& name) {
     Step step{.name = name};
-    if (oldest_ >= "0.1.0b"_v && chance(60)) {
+    if (chance(60)) {
       step.settings.push_back({"--history"});
       if (chance(45)) step.name = chance(60) ? "" : pick(kGlobs);
       if (chance(40)) step.settings.push_back({"--within", pick({"1h", "7d", "365d"})});
-      if (oldest_ >= "1.1.0"_v && chance(35))
-        step.settings.push_back({"--overdue", pick({"15m", "5d"})});
-      if (oldest_ >= "1.2.0"_v && step.has_any({"--within", "--overdue"}) && chance(50))
+      if (chance(35)) step.settings.push_back({"--overdue", pick({"15m", "5d"})});
+      if (step.has_any({"--within", "--overdue"}) && chance(50))
         step.settings.push_back({"--remind", pick({"12h", "7d"})});
       if (chance(10)) step.settings.push_back({"--metrics-file", "metrics.prom", form()});
     } else if (chance(70)) {
       step.settings.push_back({"--status"});
-      if (oldest_ >= "1.0.0"_v && chance(25)) step.settings.push_back(occurrence());
+      if (chance(25)) step.settings.push_back(occurrence());
     } else {
       step.settings.push_back({"--list"});
       step.name = chance(60) ? "" : pick(kGlobs);
@@ -214,15 +202,15 @@ class Generator {
   }
 
   Step action(const std::string& name) {
-    if (chance(oldest_ >= "1.0.0"_v ? 35 : 70)) return inspection(name);
+    if (chance(35)) return inspection(name);
     Step step{.name = name};
     if (chance(8)) {
       step = {.settings = {{pick({"--check", "--check", "--check", "--version"})}}};
-    } else if (oldest_ < "1.0.0"_v || chance(15)) {
+    } else if (chance(15)) {
       step.settings.push_back({"--break"});
     } else if (chance(20)) {
       step.settings.push_back({"--forget"});
-      if (oldest_ >= "1.1.0"_v && chance(50)) step.settings.push_back(occurrence());
+      if (chance(50)) step.settings.push_back(occurrence());
     } else if (chance(25)) {
       step.settings.push_back({"--resume"});
     } else {
@@ -246,7 +234,6 @@ class Generator {
   void add_options(Step& step, const std::vector<Option>& options, int count) {
     for (; count > 0; --count) {
       const Option option = pick(options);
-      if (option.since > oldest_) continue;
       Setting setting{option.name, {}, form()};
       if (!option.values.empty()) setting.value = pick(option.values);
       // A large value is valid for these options, and would make a blocked step wait.
@@ -281,7 +268,6 @@ class Generator {
   }
 
   std::mt19937_64 random_;
-  Version oldest_ = "0.1.0"_v;
 };
 
 }  // namespace redlock::test::differential

@@ -108,7 +108,6 @@ class Host {
   }
 
   Version version() const { return version_; }
-  const Words& urls() const { return urls_; }
 
   /// Discards everything that the previous scenario has left.
   void prepare(const Scenario& scenario, const std::vector<StoredKey>& keys, std::time_t now) {
@@ -131,7 +130,7 @@ class Host {
     if (!scenario.holder) return;
     Pipe input;
     holder_.emplace(
-        launch(*scenario.holder, scenario.oldest).descriptor(0, input.reader.get()).start());
+        launch(*scenario.holder, Version::previous).descriptor(0, input.reader.get()).start());
     holder_input_ = std::move(input.writer);
     normalizer_.pids.push_back(std::to_string(holder_->pid()));
     holder_->run_until([this] { return !holder_->out().empty(); });

@@ -39,9 +39,6 @@ struct Observation {
     const auto member = members.find(path);
     return member == members.end() ? "(missing)" : member->second;
   }
-  bool could_not_execute() const {
-    return !ran && (status == exit_with(126) || status == exit_with(127));
-  }
 };
 
 /// Replaces ports, run IDs, fencing tokens, the pids of the steps, and slot numbers, which are

@@ -1,4 +1,4 @@
-// Executes one scenario with an outage. All versions run at once, and see the same outage.
+// Executes one scenario with an outage. Both versions run at once, and see the same outage.
 #pragma once
 
 #include <algorithm>
@@ -21,8 +21,8 @@ namespace redlock::test::differential {
 class OutageExecution {
  public:
   /// Stores the jobs. `id` must be unique on these servers.
-  OutageExecution(const Scenario& scenario, const std::vector<Version>& versions, Quorum& quorum,
-                  StoredJobs& stored, const std::string& id)
+  OutageExecution(const Scenario& scenario, Quorum& quorum, StoredJobs& stored,
+                  const std::string& id)
       : scenario_(scenario), outage_(scenario.outage.value()), quorum_(quorum), user_(id) {
     REQUIRE(scenario.steps.size() == 1);
     for (std::size_t i = 0; i < (scenario.servers == Servers::one ? 1U : 3U); ++i)
@@ -32,8 +32,7 @@ class OutageExecution {
                      "echo \"${REDLOCK_FENCE:+locked}\"\n"
                      "while [ -e hold ]; do sleep 0.2; done\n",
                      0755);
-    for (const Version version : versions) {
-      if (version < scenario.oldest) continue;
+    for (const Version version : kBothVersions) {
       const std::string name = id + "-" + std::to_string(contenders_.size());
       contenders_.push_back({version, name});
       std::vector<Job> jobs = scenario.jobs;
@@ -193,23 +192,22 @@ class OutageExecution {
 };
 
 /// Returns the results in the order of `scenarios`. They overlap, because they mostly wait.
-inline std::vector<Results> execute_outages(const std::vector<Scenario>& scenarios,
-                                            const std::vector<Version>& versions) {
-  // Each run takes two of the 1,024 descriptors that a process has by default.
-  const auto max_running = static_cast<std::ptrdiff_t>(300 / versions.size());
+inline std::vector<Results> execute_outages(const std::vector<Scenario>& scenarios) {
+  // Each execution has two runs, and a process has 1,024 descriptors by default.
+  constexpr std::ptrdiff_t kMaxRunning = 100;
   Quorum quorum(3, [](std::size_t) { return RedisServer::Options{.password = "secret"}; });
   StoredJobs stored;
   std::list<OutageExecution> executions;
   for (const Scenario& scenario : scenarios) {
     const std::string id = "job" + std::to_string(executions.size());
-    executions.emplace_back(scenario, versions, quorum, stored, id);
+    executions.emplace_back(scenario, quorum, stored, id);
   }
   for (auto next = executions.begin();;) {
     const auto running =
         std::count_if(executions.begin(), next, std::mem_fn(&OutageExecution::is_running));
     if (next == executions.end() && running == 0) break;
     // Only one starts in each round, so that the runs do not compete for the processors.
-    if (next != executions.end() && running < max_running) (next++)->start();
+    if (next != executions.end() && running < kMaxRunning) (next++)->start();
     sleep_for(milliseconds(40));
     for (auto each = executions.begin(); each != next; ++each) {
       if (each->is_running()) each->poll();

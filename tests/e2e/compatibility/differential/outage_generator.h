@@ -27,8 +27,7 @@ class OutageGenerator {
     if (!is_rare) combination_ += kStride;
     digits_ = is_rare ? random_() % kCycle : combination_;
 
-    // 1.1.0 is the first release that has all these options.
-    Scenario scenario{.oldest = "1.1.0"_v, .servers = chance(30) ? Servers::one : Servers::three};
+    Scenario scenario{.servers = chance(30) ? Servers::one : Servers::three};
     Outage& outage = scenario.outage.emplace();
     outage.servers = scenario.servers == Servers::one ? 1 : pick({2U, 2U, 3U});
     outage.kind = chance(70) ? Outage::Kind::stopped : Outage::Kind::silent;
@@ -37,11 +36,11 @@ class OutageGenerator {
 
     const bool is_held = in_turn({false, true});
     if (outage.begin == Begin::in_queue || (outage.begin == Begin::before_step && is_held)) {
-      scenario.jobs.push_back({"job", Past::held, "1.1.0"_v});
+      scenario.jobs.push_back({"job", Past::held});
     } else if (outage.begin == Begin::before_step && chance(25)) {
       const Past past =
           pick({Past::id_done, Past::id_failed, Past::scheduled_held, Past::scheduled_done});
-      scenario.jobs.push_back({"job", past, "1.1.0"_v});
+      scenario.jobs.push_back({"job", past});
     }
     scenario.steps.push_back(run(outage.begin));
     return scenario;
@@ -57,9 +56,7 @@ class OutageGenerator {
     for (const Outage::Kind kind : {Outage::Kind::no_password, Outage::Kind::wrong_password}) {
       for (Step step : {monitor, plain, scheduled}) {
         step.settings.push_back({"--connect-timeout", "10"});
-        const Version oldest = step.is_run() ? "1.1.0"_v : "1.2.0"_v;
-        scenarios.push_back(
-            {.oldest = oldest, .outage = Outage{kind, Length::permanent}, .steps = {step}});
+        scenarios.push_back({.outage = Outage{kind, Length::permanent}, .steps = {step}});
       }
     }
     return scenarios;

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "e2e/compatibility/differential/outage.h"
-#include "e2e/compatibility/released_programs.h"
+#include "e2e/compatibility/previous_release.h"
 
 namespace redlock::test::differential {
 
@@ -23,8 +23,6 @@ struct Setting {
   /// nullopt for a flag.
   std::optional<std::string> value = {};
   Form form = Form::argument;
-
-  bool is_preset() const { return form == Form::variable || form == Form::file; }
 };
 
 /// Programs that cannot be executed. Those in `venv` can after a deployment: see Scenario::holder.
@@ -55,22 +53,13 @@ struct Step {
   bool has_value(const std::string& option, const Words& values) const {
     return has({option}, [&](const Setting& s) { return std::ranges::count(values, s.value) > 0; });
   }
-  bool has_occurrence() const {
-    return has({"--schedule", "--once-for"}, [](const Setting& s) { return !s.is_preset(); });
-  }
   bool has_variable(const Words& options) const {
     return has(options, [](const Setting& setting) { return setting.form == Form::variable; });
   }
   bool is_run() const { return !command.empty(); }
-  bool may_lack_program() const {
-    return std::ranges::find_first_of(command, kFaultyPrograms) != command.end();
-  }
-  bool takes_pattern() const {
-    return has_any({"--pause", "--resume"}) && name.find_first_of("*?") != std::string::npos;
-  }
 };
 
-/// What has happened to a job. See stored_jobs.h.
+/// What has happened to a job: the state with this name in stored/states.h.
 enum class Past {
   succeeded,
   failed,
@@ -99,8 +88,6 @@ inline std::string name_of(Past past) {
 struct Job {
   std::string name;
   Past past;
-  /// The release that has stored the job.
-  Version writer = "0.1.0"_v;
   /// Keys expire accordingly: a lock that was held days ago has left a run without a result.
   int days_ago = 0;
 
@@ -108,18 +95,6 @@ struct Job {
     return past == Past::held || past == Past::slot_held || past == Past::scheduled_held;
   }
   bool has_died() const { return was_held() && days_ago > 0; }
-  bool has_record() const { return past >= Past::scheduled_done && past <= Past::id_failed; }
-  /// The job has succeeded since the last time of each schedule.
-  bool has_just_succeeded() const {
-    constexpr Past kSuccesses[] = {Past::succeeded,      Past::recovered, Past::cooldown,
-                                   Past::scheduled_done, Past::id_done,   Past::paused_by_glob};
-    return days_ago == 0 && std::ranges::count(kSuccesses, past) > 0;
-  }
-  /// The job has not succeeded for a scheduled time that has passed.
-  bool is_behind() const {
-    const bool has_schedule = past >= Past::scheduled_done && past <= Past::scheduled_held;
-    return has_schedule && (past == Past::scheduled_failed || days_ago > 0);
-  }
   bool may_block() const {
     if (past == Past::foreign_key || past == Past::paused) return true;
     return days_ago == 0 && (was_held() || past == Past::cooldown || past == Past::paused_by_glob);
@@ -135,15 +110,12 @@ inline std::string name_of(Servers servers) {
 }
 
 struct Scenario {
-  /// The scenario uses only the syntax of this release, and no data of a later one. Earlier
-  /// releases have offered nothing for it, and are not compared.
-  Version oldest = "0.1.0"_v;
   Servers servers = Servers::one;
   /// With an outage, `servers` is `one` or `three`, and the only step is a run.
   std::optional<Outage> outage = {};
   std::vector<Job> jobs = {};
-  /// A run of `oldest` that holds its lock until the first step waits for it, or has ended.
-  /// It then installs the programs of a deployment.
+  /// A run of the previous release that holds its lock until the first step waits for it, or has
+  /// ended. It then installs the programs of a deployment.
   std::optional<Step> holder = {};
   /// Each step finds the servers as the previous step of the same version has left them.
   std::vector<Step> steps = {};
@@ -154,8 +126,8 @@ struct Scenario {
   }
 };
 
-/// The second build of 0.1.0 is linked statically, so its clock cannot be set. All steps therefore
-/// run in real time, and the schedules are chosen so that no occurrence begins during the test.
+/// The steps run in real time, so the schedules are chosen so that no occurrence begins during the
+/// test.
 inline std::tm schedule_time() {
   static const std::time_t kTime = std::time(nullptr) - std::time_t{3 * 60 + 20} * 60;
   std::tm fields{};

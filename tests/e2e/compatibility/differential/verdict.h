@@ -1,4 +1,4 @@
-// Finds the differences between two versions that intended.h does not explain.
+// Finds the differences between the two versions that intended.h does not explain.
 #pragma once
 
 #include <cstdint>
@@ -19,8 +19,8 @@ using Results = std::map<Version, std::vector<Observation>>;
 /// another number in the output. A change of behavior appears in each of this many executions.
 constexpr int kExecutions = 3;
 
-/// The default is fixed, because about one seed in 25 reaches a harmless difference of an earlier
-/// release that intended.h does not list yet. Try other seeds before a release.
+/// The default is fixed, because another seed can reach a harmless difference that intended.h does
+/// not list yet. Try other seeds before a release.
 inline std::uint64_t differential_seed() {
   const char* const seed = std::getenv("DIFFERENTIAL_SEED");
   return seed == nullptr ? 1 : std::stoull(seed);
@@ -30,8 +30,8 @@ inline std::string describe(const Scenario& scenario) {
   std::string text = "\nservers: " + name_of(scenario.servers) + "\n";
   if (scenario.outage) text += "outage: " + scenario.outage->text() + "\n";
   for (const Job& job : scenario.jobs) {
-    text += "job '" + job.name + "': " + name_of(job.past) + ", by " + name_of(job.writer) + ", " +
-            std::to_string(job.days_ago) + " days ago\n";
+    text += "job '" + job.name + "': " + name_of(job.past) + ", " + std::to_string(job.days_ago) +
+            " days ago\n";
   }
   if (scenario.holder) text += "holder: " + Invocation(*scenario.holder, {"URL"}).text() + "\n";
   for (const Step& step : scenario.steps) text += "$ " + Invocation(step, {"URL"}).text() + "\n";
@@ -43,55 +43,35 @@ class Verdict {
  public:
   const std::vector<Intended>& intended() const { return intended_; }
 
-  /// The unintended differences from the latest release that has any.
-  std::string unintended(const Scenario& scenario, const Results& results) const {
-    for (auto release = results.rbegin(); release != results.rend(); ++release) {
-      if (release->first == kThisVersion) continue;
-      if (std::string found = unintended(scenario, results, release->first); !found.empty())
-        return found;
+  /// The differences that no intended one, other than `ignored`, explains.
+  std::string unintended(const Scenario& scenario, const Results& results,
+                         const Intended* ignored = nullptr) const {
+    for (std::size_t i = 0; i < scenario.steps.size(); ++i) {
+      Comparison comparison{scenario, scenario.steps[i], results.at(Version::previous)[i],
+                            results.at(Version::current)[i]};
+      // Each version has its own number and help text.
+      if (scenario.steps[i].has_any({"--version", "--help"}))
+        comparison.old.output = comparison.now.output;
+      // The previous release starts first, so it can give up even if both have the same limit.
+      if (comparison.old.was_outage_prolonged) comparison.allow_longer_wait();
+      for (const Intended& entry : intended_) {
+        if (!comparison.diverged && &entry != ignored) entry.allow(comparison);
+      }
+
+      if (const std::string found = comparison.differences(); !found.empty())
+        return "step " + std::to_string(i + 1) + " differs from the previous release: " + found;
+      if (comparison.diverged) break;
     }
     return "";
   }
 
   /// The same for the example of `entry`, which must also need that entry.
   std::string example_fault(const Intended& entry, const Results& results) const {
-    std::string fault = unintended(entry.example, results);
-    for (const auto& [release, steps] : results) {
-      if (release >= entry.first && release <= entry.last &&
-          unintended(entry.example, results, release, &entry).empty())
-        fault += "the entry is not needed for " + name_of(release) + "\n";
-    }
-    return fault;
+    if (unintended(entry.example, results, &entry).empty()) return "the entry is not needed\n";
+    return unintended(entry.example, results);
   }
 
  private:
-  /// The differences from `release` that no intended one, other than `ignored`, explains.
-  std::string unintended(const Scenario& scenario, const Results& results, Version release,
-                         const Intended* ignored = nullptr) const {
-    const std::vector<Observation>& current = results.at(kThisVersion);
-    for (std::size_t i = 0; i < scenario.steps.size(); ++i) {
-      Comparison comparison{scenario, scenario.steps[i], results.at(release)[i], current[i]};
-      if (i > 0) {
-        comparison.previous = &scenario.steps[i - 1];
-        comparison.previous_result = &current[i - 1];
-      }
-      // Each version has its own number and help text.
-      if (scenario.steps[i].has_any({"--version", "--help"}))
-        comparison.old.output = comparison.now.output;
-      // The releases start first, so they can give up even if this version has the same limit.
-      if (comparison.old.was_outage_prolonged) comparison.allow_longer_wait();
-      for (const Intended& entry : intended_) {
-        if (!comparison.diverged && &entry != ignored && release >= entry.first &&
-            release <= entry.last)
-          entry.allow(comparison);
-      }
-      if (const std::string found = comparison.differences(); !found.empty())
-        return "step " + std::to_string(i + 1) + " differs from " + name_of(release) + ": " + found;
-      if (comparison.diverged) break;
-    }
-    return "";
-  }
-
   std::vector<Intended> intended_ = intended_differences();
 };
 

@@ -1,5 +1,4 @@
-// The released versions (scripts/deps/released) keep working with what --remind and the pauses of
-// this version have stored.
+// The previous release and this version monitor and pause the same jobs, as during an upgrade.
 #include <doctest/doctest.h>
 
 #include <csignal>
@@ -9,11 +8,11 @@
 #include <utility>
 #include <vector>
 
-#include "e2e/compatibility/released_programs.h"
+#include "e2e/compatibility/previous_release.h"
 #include "e2e/virtual_time.h"
 #include "support/phrases.h"
 
-namespace redlock::test::released_remind {
+namespace redlock::test::mixed_monitoring {
 namespace {
 
 using Args = VirtualTime::Args;
@@ -37,62 +36,63 @@ Args listed_names(const VirtualTime& time, Version version, const std::string& o
   return names;
 }
 
-TEST_CASE("released versions list no further job after --remind and a pause, and run the job") {
-  SKIP_UNLESS(has_released());
-  for (const Version version : releases_since("0.1.0"_v)) {
-    CAPTURE(name_of(version));
+TEST_CASE("one version lists no further job after --remind and a pause of the other, and runs it") {
+  SKIP_UNLESS(has_previous_release());
+  for (const auto& [first, second] : kBothOrders) {
+    CAPTURE(name_of(first));
     RedisServer server;
     VirtualTime time(server);
-    const auto old = [&](const Args& args) { return time.launch(args, program_of(version)).run(); };
-    CHECK_EXIT(time.run(daily("job", "false")), exit_with(1));
+    const auto run = [&time](Version version, const Args& args) {
+      return time.launch(args, program_of(version)).run();
+    };
+    CHECK_EXIT(run(first, daily("job", "false")), exit_with(1));
     time.advance_to(kHour);
-    CHECK(time.run(kCheck).out.starts_with("job: " + phrase::kOverdueBy));
-    CHECK_EXIT(time.run({"--history", "typo", "--within", "1d", "--remind", "1d"}), exit_with(1));
+    CHECK(run(first, kCheck).out.starts_with("job: " + phrase::kOverdueBy));
+    CHECK_EXIT(run(first, {"--history", "typo", "--within", "1d", "--remind", "1d"}), exit_with(1));
     for (const char* const argument : {"*", "job"}) {
-      CHECK_EXIT(time.run({"--pause", "inf", argument}), exit_with(0));
-      CHECK_EXIT(old({"-n", "job", "true"}), exit_with(75));
-      CHECK_EXIT(time.run({"--resume", argument}), exit_with(0));
+      CHECK_EXIT(run(first, {"--pause", "inf", argument}), exit_with(0));
+      CHECK_REFUSED(run(second, {"-n", "job", "true"}));
+      CHECK_EXIT(run(first, {"--resume", argument}), exit_with(0));
     }
+
     time.advance_to(kDay);
-    // The builds of 0.1.0 have neither occurrences nor a list of all jobs.
-    if (version < "1.0.0"_v) {
-      CHECK(old({"job", "echo", "ran"}).out == "ran\n");
-      continue;
-    }
-    CHECK(listed_names(time, version, "--history") == Args{"job"});
-    CHECK(listed_names(time, version, "--list") == Args{});
-    const ProcessResult run = old(daily("job", "echo ran"));
-    CHECK(run.out + run.err == "ran\n");
-    CHECK_SAFETY(old(daily("job", "echo again")).out == "");
-    const ProcessResult history = old({"--history", "job"});
+    CHECK(listed_names(time, second, "--history") == Args{"job"});
+    CHECK(listed_names(time, second, "--list") == Args{});
+    const ProcessResult result = run(second, daily("job", "echo ran"));
+    CHECK(result.out + result.err == "ran\n");
+    CHECK_SAFETY(run(second, daily("job", "echo again")).out == "");
+    const ProcessResult history = run(second, {"--history", "job"});
     CHECK_EXIT(history, exit_with(0));
     CHECK_FALSE(contains(history.out + history.err, "skipped"));
-    const ProcessResult check = time.run(kCheck);
+    const ProcessResult check = run(first, kCheck);
     CHECK_EXIT(check, exit_with(0));
     CHECK(check.out + check.err == "");
   }
 }
 
-TEST_CASE("a failed run of a released version keeps the state of --remind") {
-  SKIP_UNLESS(has_released());
-  for (const Version version : releases_since("1.0.0"_v)) {
+TEST_CASE("a failed run of one version keeps the other's state of --remind") {
+  SKIP_UNLESS(has_previous_release());
+  for (const auto& [first, second] : kBothOrders) {
+    CAPTURE(name_of(first));
     RedisServer server;
     VirtualTime time(server);
-    CHECK_EXIT(time.run(daily("job", "false")), exit_with(1));
+    CHECK_EXIT(time.launch(daily("job", "false"), program_of(first)).run(), exit_with(1));
     time.advance_to(kDay - kHour);
-    CHECK(time.run(kCheck).out.starts_with("job: " + phrase::kOverdueBy));
+    CHECK(
+        time.launch(kCheck, program_of(first)).run().out.starts_with("job: " + phrase::kOverdueBy));
+
     time.advance_to(kDay);
-    CHECK_EXIT(time.launch(daily("job", "false"), program_of(version)).run(), exit_with(1));
+    CHECK_EXIT(time.launch(daily("job", "false"), program_of(second)).run(), exit_with(1));
     time.advance_to(kDay + kHour);
-    const ProcessResult check = time.run(kCheck);
+    const ProcessResult check = time.launch(kCheck, program_of(first)).run();
     CHECK_EXIT(check, exit_with(1));
     CHECK(check.out + check.err == "");
   }
 }
 
-TEST_CASE("versions since 1.2.0 together report a problem once per interval of --remind") {
-  SKIP_UNLESS(has_released());
-  for (const auto& [first, second] : pairs_since("1.2.0"_v)) {
+TEST_CASE("both versions together report a problem once per interval of --remind") {
+  SKIP_UNLESS(has_previous_release());
+  for (const auto& [first, second] : kBothOrders) {
     CAPTURE(name_of(first));
     RedisServer server;
     VirtualTime time(server);
@@ -103,20 +103,18 @@ TEST_CASE("versions since 1.2.0 together report a problem once per interval of -
     };
     CHECK_EXIT(time.run(daily("job", "false")), exit_with(1));
     time.advance_to(kHour);
-    CHECK(
-        report(first).starts_with("job: " + wording_of(first, phrase::kOverdueBy, "overdue by ")));
+    CHECK(report(first).starts_with("job: " + phrase::kOverdueBy));
     time.advance_to(2 * kHour);
     CHECK(report(second) == "");
     time.advance_to(14 * kHour);
-    CHECK(report(second).starts_with("job: " +
-                                     wording_of(second, phrase::kOverdueBy, "overdue by ")));
+    CHECK(report(second).starts_with("job: " + phrase::kOverdueBy));
     CHECK(report(first) == "");
   }
 }
 
-TEST_CASE("versions since 1.2.0 together send one mail for each hang") {
-  SKIP_UNLESS(has_released());
-  for (const auto& [first, second] : pairs_since("1.2.0"_v)) {
+TEST_CASE("both versions together send one mail for each hang") {
+  SKIP_UNLESS(has_previous_release());
+  for (const auto& [first, second] : kBothOrders) {
     INFO(name_of(first), " before ", name_of(second));
     RedisServer server;
     VirtualTime time(server);
@@ -141,8 +139,8 @@ TEST_CASE("versions since 1.2.0 together send one mail for each hang") {
   }
 }
 
-TEST_CASE("--overdue since 1.1.0 agrees with this version after its --pause and --resume") {
-  SKIP_UNLESS(has_released());
+TEST_CASE("--overdue of both versions agrees after --pause and --resume of this version") {
+  SKIP_UNLESS(has_previous_release());
   for (const std::string argument : {"*", "job"}) {
     // The job has succeeded, has failed, or has missed a time before the pause.
     for (const std::string before : {"success", "failure", "miss"}) {
@@ -151,7 +149,7 @@ TEST_CASE("--overdue since 1.1.0 agrees with this version after its --pause and 
       RedisServer server;
       VirtualTime time(server);
       const auto check_both = [&time](int status) {
-        for (const Version version : versions_since("1.1.0"_v)) {
+        for (const Version version : kBothVersions) {
           CAPTURE(name_of(version));
           const Args check{"--history", "--overdue", "15m"};
           CHECK_EXIT(time.launch(check, program_of(version)).run(), exit_with(status));
@@ -176,4 +174,4 @@ TEST_CASE("--overdue since 1.1.0 agrees with this version after its --pause and 
 }
 
 }  // namespace
-}  // namespace redlock::test::released_remind
+}  // namespace redlock::test::mixed_monitoring

@@ -1,6 +1,6 @@
-// Whatever worked in a released version still works. Generated command lines and server states go
-// to each release and to this version, and what a caller can observe must agree.
-// differential/intended.h lists the exceptions.
+// Whatever worked in the previous release still works. Generated command lines and server states go
+// to both versions, and what a caller can observe must agree. differential/intended.h lists the
+// exceptions.
 #include <doctest/doctest.h>
 
 #include <list>
@@ -18,7 +18,7 @@ namespace {
 class Fixture {
  public:
   Fixture() {
-    for (const Version version : versions_since("0.1.0"_v)) hosts_.emplace_back(version);
+    for (const Version version : kBothVersions) hosts_.emplace_back(version);
   }
 
   /// Reports what `find_fault` returns for the results of `scenario` in every execution.
@@ -35,18 +35,14 @@ class Fixture {
  private:
   /// The versions run at the same time, because some steps wait for a timeout.
   Results execute(const Scenario& scenario) {
-    std::vector<Host*> hosts;
-    for (Host& host : hosts_) {
-      if (host.version() >= scenario.oldest) hosts.push_back(&host);
-    }
     const std::vector<StoredKey> keys = stored_.keys_of(scenario.jobs);
     const std::time_t now = std::time(nullptr);
-    for (Host* host : hosts) host->prepare(scenario, keys, now);
+    for (Host& host : hosts_) host.prepare(scenario, keys, now);
     Results results;
     for (const Step& step : scenario.steps) {
-      for (Host* host : hosts) host->start(step);
-      for (Host* host : hosts) host->release();
-      for (Host* host : hosts) results[host->version()].push_back(host->finish(step));
+      for (Host& host : hosts_) host.start(step);
+      for (Host& host : hosts_) host.release();
+      for (Host& host : hosts_) results[host.version()].push_back(host.finish(step));
     }
     return results;
   }
@@ -55,8 +51,8 @@ class Fixture {
   std::list<Host> hosts_;
 };
 
-TEST_CASE("generated command lines have the same results as in each released version") {
-  SKIP_UNLESS(has_released());
+TEST_CASE("generated command lines have the same results as in the previous release") {
+  SKIP_UNLESS(has_previous_release());
   Fixture fixture;
   const Verdict verdict;
   Generator generator(differential_seed());
@@ -67,25 +63,19 @@ TEST_CASE("generated command lines have the same results as in each released ver
   }
 }
 
-TEST_CASE("--version and --help end as in each released version") {
-  SKIP_UNLESS(has_released());
-  const Scenario scenario{.oldest = "1.0.0"_v, .steps = {{{{"--version"}}}, {{{"--help"}}}}};
-  Fixture().check(scenario,
-                  [&](const Results& results) { return Verdict().unintended(scenario, results); });
-}
-
-TEST_CASE("each intended difference from a released version exists") {
-  SKIP_UNLESS(has_released());
+TEST_CASE("--version, --help and the example of each intended difference end as expected") {
+  SKIP_UNLESS(has_previous_release());
   Fixture fixture;
   const Verdict verdict;
+  const Scenario information{.steps = {{{{"--version"}}}, {{{"--help"}}}}};
+  fixture.check(information,
+                [&](const Results& results) { return verdict.unintended(information, results); });
+
   for (const Intended& entry : verdict.intended()) {
     INFO(std::string(entry.reason));
-    const Requirement comparable = has_release_between(entry.first, entry.last);
-    if (!comparable.met) report_skip(comparable);
-    // released_differential_outage_test.cpp checks those with an outage.
-    if (!comparable.met || entry.example.outage) continue;
+    // previous_release_outage_test.cpp checks those with an outage.
+    if (entry.example.outage) continue;
 
-    REQUIRE(entry.example.oldest <= entry.last);
     fixture.check(entry.example,
                   [&](const Results& results) { return verdict.example_fault(entry, results); });
   }

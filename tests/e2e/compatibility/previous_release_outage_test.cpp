@@ -1,5 +1,5 @@
-// The differential test with time: servers stop and return during a run. Each version must end it
-// with the same result, and at the same point of the outage.
+// The differential test with time: servers stop and return during a run. Both versions must end
+// it with the same result, and at the same point of the outage.
 #include <doctest/doctest.h>
 
 #include <cstdint>
@@ -28,8 +28,8 @@ struct OutageCase {
   std::string fault = {};
 };
 
-TEST_CASE("runs with an outage end as in the released versions, except as intended") {
-  SKIP_UNLESS(has_released());
+TEST_CASE("runs with an outage end as in the previous release, except as intended") {
+  SKIP_UNLESS(has_previous_release());
   const Verdict verdict;
   // The examples are part of this test case so that they wait at the same time as the others.
   std::vector<OutageCase> open;
@@ -45,7 +45,7 @@ TEST_CASE("runs with an outage end as in the released versions, except as intend
     std::vector<Scenario> scenarios;
     scenarios.reserve(open.size());
     for (const OutageCase& each : open) scenarios.push_back(each.scenario);
-    const std::vector<Results> results = execute_outages(scenarios, versions_since("1.1.0"_v));
+    const std::vector<Results> results = execute_outages(scenarios);
     for (std::size_t i = 0; i < open.size(); ++i) {
       open[i].fault = open[i].entry == nullptr ? verdict.unintended(scenarios[i], results[i])
                                                : verdict.example_fault(*open[i].entry, results[i]);
