@@ -1,5 +1,5 @@
 # One executable per tier (unit, sim, e2e, model). Each TIER/[DIRECTORY/]NAME_test.cpp is the ctest test
-# TIER.[DIRECTORY.]NAME, labelled TIER.
+# TIER.[DIRECTORY.]NAME, labelled TIER. The e2e tests that the quick run omits are in e2e_full, and also labelled `full`.
 #   sim/*.cpp     other than tests: the simulator
 #   model/*.cpp   other than tests: the model checker
 #   e2e/*         outside the subjects: the helper program probe, a Redis module, and fixtures that several subjects use
@@ -58,23 +58,38 @@ function(rr_compile_together group)
 endfunction()
 rr_compile_together(locking e2e/admin e2e/locking e2e/outages e2e/processes)
 rr_compile_together(manual e2e/cli e2e/harness e2e/manual e2e/monitoring)
-rr_compile_together(schedules e2e/compatibility e2e/schedules)
+rr_compile_together(servers e2e/compatibility e2e/schedules e2e/servers)
 rr_compile_together(jobs unit/base unit/check unit/cli unit/config unit/job unit/report unit/schedule unit/store)
 rr_compile_together(runs unit/client unit/core unit/guard unit/os unit/redis unit/run)
 
 # In seconds. It includes the wait of a retry until all other tests have ended.
 set(timeout 3600)
 
-# rr_add_tests(TIER LIBRARIES...)
-function(rr_add_tests tier)
-  file(GLOB_RECURSE tests CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} ${tier}/*_test.cpp)
-  if(NOT tests)
-    return()
-  endif()
-  add_executable(${tier} ${tests})
-  target_link_libraries(${tier} PRIVATE ${ARGN} rr_doctest)
-  target_precompile_headers(${tier} REUSE_FROM rr_doctest)
-  set_target_properties(${tier} PROPERTIES UNITY_BUILD_MODE GROUP)
+foreach(tier unit sim model e2e)
+  file(GLOB_RECURSE ${tier}_tests CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} ${tier}/*_test.cpp)
+endforeach()
+# The quick run does not even compile these; "Quick and full size" in README.md describes them.
+set(full_only
+  manual/
+  harness/ cli/demo cli/parallelism cli/setup_scripts
+  compatibility/previous_release compatibility/other_lock_clients schedules/cron_vs_croniter
+  servers/lua_portability servers/lua_vs_job_model
+  monitoring/mails_of_a_month processes/cpu_quota processes/fork_storm processes/signal_floods
+  processes/signals_only_to_job processes/system_call_)
+list(JOIN full_only | full_only)
+set(e2e_full_tests ${e2e_tests})
+list(FILTER e2e_full_tests INCLUDE REGEX "^e2e/(${full_only})")
+list(FILTER e2e_full_tests EXCLUDE REGEX "^e2e/manual/(consistency|reference_tables|transcripts)_")
+list(REMOVE_ITEM e2e_tests ${e2e_full_tests})
+
+# rr_add_tests(EXECUTABLE LIBRARIES...): builds the list EXECUTABLE_tests. The parts of the name are the labels.
+function(rr_add_tests executable)
+  set(tests ${${executable}_tests})
+  string(REPLACE _ ";" labels ${executable})
+  add_executable(${executable} ${tests})
+  target_link_libraries(${executable} PRIVATE ${ARGN} rr_doctest)
+  target_precompile_headers(${executable} REUSE_FROM rr_doctest)
+  set_target_properties(${executable} PROPERTIES UNITY_BUILD_MODE GROUP)
   foreach(source IN LISTS tests)
     cmake_path(GET source PARENT_PATH directory)
     cmake_path(GET directory FILENAME group)
@@ -84,10 +99,10 @@ function(rr_add_tests tier)
     set_source_files_properties(${source} PROPERTIES UNITY_GROUP ${group})
     string(REPLACE _test.cpp "" name ${source})
     string(REPLACE / . name ${name})
-    add_test(NAME ${name} COMMAND ${tier} --source-file=*/${source})
+    add_test(NAME ${name} COMMAND ${executable} --source-file=*/${source})
     # doctest succeeds when a filter matches nothing.
     set_tests_properties(${name} PROPERTIES
-      LABELS ${tier} TIMEOUT ${timeout} SKIP_RETURN_CODE 77 FAIL_REGULAR_EXPRESSION "test cases: +0 ")
+      LABELS "${labels}" TIMEOUT ${timeout} SKIP_RETURN_CODE 77 FAIL_REGULAR_EXPRESSION "test cases: +0 ")
   endforeach()
 endfunction()
 
@@ -130,8 +145,12 @@ file(GLOB chaos CONFIGURE_DEPENDS chaos/*.cpp chaos/*.h)
 add_library(rr_chaos STATIC ${chaos})
 target_link_libraries(rr_chaos PUBLIC rr_test_support)
 target_precompile_headers(rr_chaos REUSE_FROM rr_doctest)
-rr_add_tests(e2e rr_chaos rr_sim rr_model rr_test_support rr_cli rr_run rr_check)
-target_sources(e2e PRIVATE e2e/orphan_reaper.cpp)
+# What both executables of the e2e tier need.
+add_library(rr_e2e INTERFACE)
+target_link_libraries(rr_e2e INTERFACE rr_chaos rr_sim rr_model rr_test_support rr_cli rr_run rr_check)
+target_sources(rr_e2e INTERFACE e2e/orphan_reaper.cpp)
+rr_add_tests(e2e rr_e2e)
+rr_add_tests(e2e_full rr_e2e)
 # LD_PRELOAD modules for the program under test.
 add_library(slow_exec MODULE preload/slow_exec.cpp)
 add_library(late_reaping MODULE preload/late_reaping.cpp)
@@ -141,25 +160,29 @@ add_library(clock_ahead MODULE preload/clock_ahead.cpp)
 add_library(crash MODULE preload/crash.cpp)
 add_library(host_name MODULE preload/host_name.cpp)
 add_library(guard_without_malloc MODULE preload/guard_without_malloc.cpp)
-target_compile_definitions(e2e PRIVATE RR_SLOW_EXEC="$<TARGET_FILE:slow_exec>" RR_LATE_REAPING="$<TARGET_FILE:late_reaping>"
+target_compile_definitions(rr_e2e INTERFACE
+  RR_SLOW_EXEC="$<TARGET_FILE:slow_exec>" RR_LATE_REAPING="$<TARGET_FILE:late_reaping>"
   RR_NEXT_MINUTE="$<TARGET_FILE:next_minute>" RR_CLOCK_AHEAD="$<TARGET_FILE:clock_ahead>"
   RR_HOST_NAME="$<TARGET_FILE:host_name>" RR_GUARD_WITHOUT_MALLOC="$<TARGET_FILE:guard_without_malloc>"
   RR_PLAIN_VFORK="$<TARGET_FILE:plain_vfork>" RR_CRASH="$<TARGET_FILE:crash>")
-add_dependencies(e2e slow_exec late_reaping next_minute clock_ahead host_name guard_without_malloc plain_vfork crash)
+add_dependencies(rr_e2e slow_exec late_reaping next_minute clock_ahead host_name guard_without_malloc plain_vfork crash)
 
 add_library(empty_module MODULE e2e/empty_module.cpp)
-target_compile_definitions(e2e PRIVATE RR_EMPTY_MODULE="$<TARGET_FILE:empty_module>")
-add_dependencies(e2e empty_module)
+target_compile_definitions(rr_e2e INTERFACE RR_EMPTY_MODULE="$<TARGET_FILE:empty_module>")
+add_dependencies(rr_e2e empty_module)
 
 add_executable(probe e2e/probe.cpp)
 target_link_libraries(probe PRIVATE rr_test_job)
+add_dependencies(rr_e2e probe redlock-run)
+target_compile_definitions(rr_e2e INTERFACE RR_GENERATOR="${CMAKE_GENERATOR}")
+
 add_executable(flaky e2e/harness/flaky.cpp)
 target_link_libraries(flaky PRIVATE rr_test_support)
 target_precompile_headers(flaky REUSE_FROM rr_doctest)
-add_dependencies(e2e probe flaky redlock-run)
+add_dependencies(e2e_full flaky)
 # A separate directory keeps its machine lock and retry log apart from those of the real tests.
 set_target_properties(flaky PROPERTIES RUNTIME_OUTPUT_DIRECTORY flaky)
-target_compile_definitions(e2e PRIVATE RR_FLAKY="$<TARGET_FILE:flaky>" RR_GENERATOR="${CMAKE_GENERATOR}")
+target_compile_definitions(e2e_full PRIVATE RR_FLAKY="$<TARGET_FILE:flaky>")
 
 # For scripts/fuzz. It requires the asan preset, which instruments the program's libraries for libFuzzer.
 file(GLOB fuzz CONFIGURE_DEPENDS fuzz/*.cpp fuzz/*.h)
@@ -189,7 +212,7 @@ endforeach()
 add_subdirectory(bench EXCLUDE_FROM_ALL)
 
 # Builds all test executables.
-add_custom_target(tests DEPENDS unit sim model e2e)
+add_custom_target(tests DEPENDS unit sim model e2e e2e_full)
 
 add_test(NAME layers COMMAND "${PROJECT_SOURCE_DIR}/scripts/check-layers")
 add_test(NAME layers.self_test COMMAND "${PROJECT_SOURCE_DIR}/scripts/check-layers" --self-test)
@@ -211,7 +234,7 @@ rr_start_early(1 "e2e\\..*" "(redis|valkey)-.*")
 rr_start_early(2 auto_ttl check_vs_runs held_or_paused_verdict lease_renewal lua_vs_job_model max_delay overdue quiet_cron_mail
   quorum_during_job recipes_ci recipes_systemd script_cleanup stdout_and_stderr system_call_.* unkillable_processes wait_for_servers)
 rr_start_early(3 "model\\..*" liveness merge_property random)
-rr_start_early(4 cluster failed_requests lua_portability released.* remind.* sentinel)
+rr_start_early(4 cluster failed_requests lua_portability previous_release.* remind.* sentinel)
 set_tests_properties(layers layers.self_test PROPERTIES LABELS layers)
 
 get_property(targets DIRECTORY PROPERTY BUILDSYSTEM_TARGETS)

@@ -150,7 +150,7 @@ TEST_CASE("--check agrees with runs: permissions and prefixes") {
        },
        69, "NOPERM", "only certain locks"},
   };
-  for (const SetUp& set_up : all_or_sample(set_ups, 6)) check_set_up(set_up);
+  for (const SetUp& set_up : all_or_sample(set_ups, 3)) check_set_up(set_up);
 }
 
 TEST_CASE("the advice for a user of one lock does not allow other locks") {
@@ -211,7 +211,7 @@ TEST_CASE("--check agrees with runs: persistence, memory and TTL") {
       {"a new server with --min-uptime", with_settings("appendonly yes", "min-uptime = 1h"), 0,
        "--min-uptime"},
   };
-  for (const SetUp& set_up : all_or_sample(set_ups, 4)) check_set_up(set_up);
+  for (const SetUp& set_up : all_or_sample(set_ups, 2)) check_set_up(set_up);
 }
 
 /// A TLS server, after `change` has replaced some of the certificates.
@@ -238,7 +238,7 @@ TEST_CASE("--check agrees with runs: certificates") {
        with_certificates(sign("client", "DNS:client", 3), "no"), 0, "", "OK certificate"},
       {"another name", with_certificates(sign("server", "DNS:other", 30)), 77, "is not valid for"},
   };
-  for (const SetUp& set_up : all_or_sample(set_ups, 3)) check_set_up(set_up);
+  for (const SetUp& set_up : all_or_sample(set_ups, 1)) check_set_up(set_up);
 }
 
 TEST_CASE("--check agrees with runs: servers that refuse connections") {
@@ -337,7 +337,7 @@ TEST_CASE("--check agrees with runs: clusters") {
        },
        78, "cluster mode is disabled"},
   };
-  for (const SetUp& set_up : all_or_sample(set_ups, 2)) check_set_up(set_up);
+  for (const SetUp& set_up : all_or_sample(set_ups, 1)) check_set_up(set_up);
 }
 
 /// A master on which the user has all permissions, and a replica with these further ACL `rules`.

@@ -15,6 +15,7 @@
 #include "support/document.h"
 #include "support/lock_run.h"
 #include "support/phrases.h"
+#include "support/test_size.h"
 
 namespace redlock::test::server_changes {
 namespace {
@@ -30,7 +31,10 @@ enum class SetUp {
   aclfile,
 };
 
+/// Repeats the test case for each set-up. The quick run has only the one with most sources.
 SetUp each_set_up() {
+  if (!is_full_size()) return SetUp::both;
+
   SetUp set_up = SetUp::file;
   SUBCASE("a file") {}
   SUBCASE("a command line") {
@@ -268,7 +272,7 @@ TEST_CASE("the manual's steps for persistence, and a password that is set later,
 
 TEST_CASE("the manual's command sets a password that the user default has overridden") {
   const std::string command = "ACL SETUSER default resetpass >PASSWORD";
-  for (const std::string& page : {kServersPage, std::string("CHANGELOG.md")})
+  for (const std::string& page : {kServersPage, kTroubleshootingPage})
     CHECK(contains(source_text(page), "`" + command + "`"));
 
   Server server(each_set_up(), "", {"appendonly yes"});
@@ -310,6 +314,14 @@ void follow_rotation(Server& server, const std::string& text) {
   server.save_user("default");
 }
 
+/// Tries `password` as the last step of "Rotate a password" does.
+bool manual_finds_valid(const Server& server, const std::string& password) {
+  const std::string block = code_block(kServersPage, "Rotate a password", "--askpass");
+  const std::string script = replace_all(block, "-h lock-server", "-p " + server.port());
+  const ProcessResult result = Launch({"sh", "-c", script}).stdin_text(password + "\n").run();
+  return result.out + result.err == "PONG\n";
+}
+
 TEST_CASE("the manual's password rotation removes the old password, despite a restart midway") {
   Server server(each_set_up(), "a-long-password", {"appendonly yes"});
   const Launch old_job = redlock({"-r", server.url(), "job", "true"});
@@ -319,8 +331,11 @@ TEST_CASE("the manual's password rotation removes the old password, despite a re
   server.save("requirepass a-new-password");
   server.restart();
   CHECK_EXIT(old_job.run(), exit_with(0));
+  CHECK(manual_finds_valid(server, "a-long-password"));
 
   follow_rotation(server, "resetpass");
+  CHECK(manual_finds_valid(server, "a-new-password"));
+  CHECK_FALSE(manual_finds_valid(server, "a-long-password"));
   CHECK_EXIT(old_job.run(), exit_with(77));
   server.restart();
   CHECK_EXIT(old_job.run(), exit_with(77));

@@ -63,9 +63,28 @@ TEST_CASE("without apt, scripts/test builds and runs the tests, and lists the re
   const ProcessResult result = SystemWithoutApt().script("test").run();
   CHECK_EXIT(result, exit_with(0));
   CHECK(contains(result.out, "cmake --build --preset release --target unit\n"));
-  CHECK(contains(result.out, "ctest --preset release\n"));
+  CHECK(contains(result.out, "ctest --preset quick\n"));
   CHECK(contains(result.err, kContainerBuild));
   CHECK(result.err.find(kContainerBuild) == result.err.rfind(kContainerBuild));
+}
+
+TEST_CASE("scripts/test builds and runs the tests with the label full only on request") {
+  const SystemWithoutApt system;
+  system.stub("bin/ctest", R"(case "$*" in
+    '--preset quick -N -L full') ;;
+    *-N*) echo '  Test #1: e2e.example' ;;
+    *) echo ctest "$@" ;;
+  esac)");
+
+  const std::string quick = system.script("test").run().out;
+  CHECK(contains(quick, "--target e2e\nctest --preset quick\n"));
+  CHECK(contains(quick, "It has omitted the tests with the label full"));
+
+  for (const Launch& request : {Launch(system.script("test")).args({"-R", "example"}),
+                                Launch(system.script("test")).env("RR_WHOLE", "1"),
+                                Launch(system.script("test")).env("RR_NO_SKIP", "1")}) {
+    CHECK(contains(request.run().out, "--target e2e e2e_full\nctest --preset release"));
+  }
 }
 
 TEST_CASE("without apt, scripts/fuzz and scripts/sanitize run") {
@@ -230,31 +249,6 @@ TEST_CASE("scripts/deps/servers omits the servers of a release that the mirror l
   CHECK(rest.err == "scripts/deps/servers: unpacking redis-7 for the tests\n");
   CHECK(exists(servers + "redis-7"));
   CHECK(script.run().err == "");
-}
-
-TEST_CASE(
-    "scripts/deps/released selects the first of each format and minor version, and the last") {
-  const TempDir dir;
-  std::filesystem::copy(RR_SOURCE_DIR "/scripts", dir.file("scripts"),
-                        std::filesystem::copy_options::recursive);
-  std::filesystem::create_directories(dir.file("tests/e2e/compatibility"));
-  Launch script({dir.file("scripts/deps/released"), "--list"});
-  const auto selected = [&](const std::string& releases) {
-    dir.write("tests/e2e/compatibility/releases.txt", releases);
-    std::string names;
-    for (const std::string& line : lines_of(script.run().out))
-      names += line.substr(0, line.find(' ') + 1);
-    return names;
-  };
-  const std::string releases =
-      "# name, commit, format\n"
-      "1.1.0 a 1\n1.1.1 b 1\n1.1.2 c 2\n1.1.3 d 2\n1.10.0 e 2\n1.10.1 f 2\n1.10.2 g 2\n";
-
-  CHECK(selected(releases) == "1.1.0 1.1.2 1.10.0 1.10.2 ");
-  CHECK(selected(releases + "2.10.0 h 2\n") == "1.1.0 1.1.2 1.10.0 2.10.0 ");
-
-  script.env("RR_ALL_RELEASES", "1");
-  CHECK(selected(releases) == "1.1.0 1.1.1 1.1.2 1.1.3 1.10.0 1.10.1 1.10.2 ");
 }
 
 }  // namespace

@@ -178,8 +178,11 @@ TEST_CASE("every option in --help is completed, and its value is not mistaken fo
     CAPTURE(static_cast<int>(kind));
     CompletionShell shell(kind);
     const std::string offered = shell.completions("-");
-    for (const Option& option : options_of_help()) {
+    const std::vector<Option> options = options_of_help();
+    for (const Option& option : options)
       CHECK_MESSAGE(contains(offered, "[" + option.name + "]"), "not offered: " << option.name);
+
+    for (const Option& option : all_or_sample(options, 8)) {
       // These options exclude all others.
       if (option.name == "-h" || option.name == "--help") continue;
       if (option.name == "-V" || option.name == "--version") continue;
@@ -273,7 +276,7 @@ TEST_CASE("completed lock names are escaped for the shell in every quoting conte
   for (const ShellKind kind : {ShellKind::bash_alone, ShellKind::zsh}) {
     CAPTURE(static_cast<int>(kind));
     CompletionShell shell(kind);
-    for (const std::string& name : all_or_sample(names, 3)) {
+    for (const std::string& name : all_or_sample(names, 1)) {
       shell.home().write("locks", R"([{"name":")" + json_escaped(name) + R"("}])");
       for (const std::string quote : {"", "\"", "'"}) {
         CAPTURE(quote);

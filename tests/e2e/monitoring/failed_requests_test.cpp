@@ -243,8 +243,7 @@ class FaultTest {
   }
 
   /// The faults for the requests of the last invocation. With several servers, the kinds that fail
-  /// a whole batch are sampled. The quick run takes all errors of a single server, because each
-  /// request has its own code for them, and a few of the other faults.
+  /// a whole batch are sampled. The quick run takes a few of each.
   std::vector<RequestFault> faults() {
     const bool single = deployment_.servers.size() == 1;
     // Odd, so that the sample cycles through the four kinds.
@@ -260,7 +259,7 @@ class FaultTest {
       }
     }
 
-    std::vector<RequestFault> all = single ? errors : all_or_sample(errors, 2);
+    std::vector<RequestFault> all = all_or_sample(errors, single ? 4 : 1);
     for (const RequestFault& fault : all_or_sample(batch_faults, 1)) all.push_back(fault);
     return all;
   }
@@ -336,7 +335,7 @@ TEST_CASE("the state of a job is unknown if only the request for its pause fails
   RedisServer server;
   CHECK_EXIT(redlock(server, {"job", "true"}).run(), exit_with(0));
   CHECK_EXIT(redlock(server, {"--pause", "1h", "job"}).run(), exit_with(0));
-  server.del(kJobKey);  // it has a copy of the pause, for earlier versions
+  server.del(kJobKey);  // it has a copy of the pause
   const Gateway gateway(server.port(), [](const Args& command, bool) {
     const bool reads_pause = std::ranges::count(command, kJobPause) > 0;
     return reads_pause ? Gateway::failing_command("ERR injected") : command;
@@ -356,6 +355,7 @@ TEST_CASE("a failed request never yields a wrong result: quorum") {
 }
 
 TEST_CASE("a failed request never yields a wrong result: Sentinel") {
+  SKIP_UNLESS(full_size());
   SentinelGroup group({.replicas = 1});
   test_all({.servers = {&group.server(0), &group.server(1), &group.sentinel(0), &group.sentinel(1),
                         &group.sentinel(2)},
@@ -365,6 +365,7 @@ TEST_CASE("a failed request never yields a wrong result: Sentinel") {
 }
 
 TEST_CASE("a failed request never yields a wrong result: Cluster") {
+  SKIP_UNLESS(full_size());
   Cluster cluster(2);
   test_all(deployment_of(cluster));
 }

@@ -32,7 +32,8 @@ TEST_CASE("the skips of a hung every-minute job do not displace the reminder") {
 }
 
 TEST_CASE("a five-minute job that takes six minutes causes two mails a day") {
-  for (const std::size_t servers : all_or_sample<std::size_t>({1, 3}, 1)) {
+  SKIP_UNLESS(full_size());
+  for (const std::size_t servers : {1U, 3U}) {
     CAPTURE(servers);
     Quorum quorum(servers);
     VirtualTime time = time_of(quorum);
@@ -96,7 +97,8 @@ struct MonitoredJob {
 };
 
 TEST_CASE("a job that outlasts the tolerance in every run is one problem for the check") {
-  for (const std::string& option : all_or_sample(kCheckOptions, 1)) {
+  SKIP_UNLESS(full_size());
+  for (const std::string& option : kCheckOptions) {
     CAPTURE(option);
     MonitoredJob job(option);
     std::vector<std::int64_t> mailed;

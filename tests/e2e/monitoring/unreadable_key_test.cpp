@@ -113,7 +113,7 @@ void check_listings(
 TEST_CASE("unreadable keys hide no other job on a single server") {
   RedisServer server;
   VirtualTime time(server);
-  check_listings(time, {"long", "type", "text"}, kAllParts,
+  check_listings(time, full_or_quick<Args>({"long", "type", "text"}, {"type"}), kAllParts,
                  [&server](const std::string&) { return std::vector{&server}; });
 }
 
@@ -126,16 +126,18 @@ TEST_CASE("an oversized counter hides no other job from a user without GETRANGE"
 }
 
 TEST_CASE("unreadable keys hide no other job on a quorum") {
+  SKIP_UNLESS(full_size());
   Quorum quorum(3);
   VirtualTime time(quorum.arguments(), {&quorum[0], &quorum[1], &quorum[2]});
-  check_listings(time, {"long"}, full_or_quick(kPartsWithResult, {"counter"}),
+  check_listings(time, {"long"}, kPartsWithResult,
                  [&](const std::string&) { return std::vector{&quorum[0], &quorum[1]}; });
 }
 
 TEST_CASE("unreadable keys hide no other job in a cluster") {
+  SKIP_UNLESS(full_size());
   Cluster cluster(2);
   VirtualTime time({"-r", cluster.url()}, {&cluster.node(0), &cluster.node(1)});
-  check_listings(time, {"long"}, full_or_quick(kPartsWithResult, {"counter"}),
+  check_listings(time, {"long"}, kPartsWithResult,
                  [&](const std::string& key) { return std::vector{&cluster.owner(key)}; });
 }
 

@@ -57,7 +57,8 @@ std::vector<std::string> colliding_ids(std::size_t count) {
 }
 
 TEST_CASE("two hosts that loop over 150 tenants run each once") {
-  for (const std::size_t servers : all_or_sample<std::size_t>({1, 3}, 1)) {
+  SKIP_UNLESS(full_size());
+  for (const std::size_t servers : {1U, 3U}) {
     const Quorum quorum(servers);
     const OnceJob job(quorum.arguments());
     std::string expected;
