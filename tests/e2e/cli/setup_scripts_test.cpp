@@ -81,6 +81,8 @@ TEST_CASE("scripts/test builds and runs the tests with the label full only on re
   CHECK(contains(quick, "It has omitted the tests with the label full"));
 
   for (const Launch& request : {Launch(system.script("test")).args({"-R", "example"}),
+                                Launch(system.script("test")).args({"-L", "full"}),
+                                Launch(system.script("test")).args({"-LE", "unit"}),
                                 Launch(system.script("test")).env("RR_WHOLE", "1"),
                                 Launch(system.script("test")).env("RR_NO_SKIP", "1")}) {
     CHECK(contains(request.run().out, "--target e2e e2e_full\nctest --preset release"));
