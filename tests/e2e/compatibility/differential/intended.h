@@ -39,6 +39,24 @@ inline std::vector<Intended> intended_differences() {
                     {"--overdue", "1h"},
                     {"--overdue", "15m", Form::variable}}}}}},
 
+      {"a paused job that has never run is an ordinary match of the pattern that is its name",
+       [](Comparison& c) {
+         const Job* job = c.scenario.job(c.step.name);
+         const bool is_pattern = c.step.name.find_first_of("*?") != std::string::npos;
+         if (c.step.has_any({"--pause", "--resume"}) && is_pattern && job != nullptr &&
+             job->past == Past::paused)
+           c.allow_anything();
+       },
+       {.jobs = {{"report*", Past::paused}}, .steps = {{{{"--resume"}}, "report*"}}}},
+
+      {"the line of --overdue for a job without a schedule names no version",
+       [](Comparison& c) {
+         const std::string clause = ", or only runs of version 1.0.0";
+         for (std::string& line : c.old.output) line = replace_all(line, clause, "");
+       },
+       {.jobs = {{"job", Past::succeeded}},
+        .steps = {{{{"--history"}, {"--overdue", "15m"}}, "job"}}}},
+
       {"--once-per does not hide that the lock has made a run skip its scheduled time",
        [](Comparison& c) {
          if (!c.step.has("--once-per") || !c.step.has("--schedule") ||
