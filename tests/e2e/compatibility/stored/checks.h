@@ -7,9 +7,11 @@
 
 #include <doctest/doctest.h>
 
+#include <algorithm>
 #include <map>
 #include <nlohmann/json.hpp>
 #include <string>
+#include <utility>
 
 #include "e2e/compatibility/stored/states.h"
 #include "support/phrases.h"
@@ -66,9 +68,10 @@ inline void check_history(const Site& site, int format, Args outcomes) {
 
   // With a slow clock, only the stored counter can make the fencing token rise.
   const long long counter = std::stoll(site.server.get(kJobFence).value());
-  const ProcessResult next = site.launch({"job", "-c", "echo $REDLOCK_FENCE; exit 7"})
-                                 .env("RR_AHEAD", std::to_string(site.time.offset_seconds() - 9))
-                                 .run();
+  const ProcessResult next =
+      site.launch({"job", "-c", "echo $REDLOCK_FENCE; exit 7"})
+          .env("RR_AHEAD", std::to_string(site.time.offset_seconds() - kHour))
+          .run();
   CHECK_EXIT(next, exit_with(7));
   CHECK_SAFETY(std::stoll(next.out) == counter + 1);
 
