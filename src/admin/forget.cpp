@@ -55,7 +55,7 @@ class ForgetUpdate : public WritePipeline {
   /// Deletes the archives with one script each, as a migration can put them on different nodes.
   void forget_archives(const LockKey& key) {
     for (std::uint32_t number = 0; number < store::kArchives; ++number) {
-      // A denial is ignored, because runs with that ACL do not use the archives either.
+      // A denial is ignored, because a job without occurrences needs no access to the archives.
       update(
           redis::eval_command(store::scripts::kForgetArchive, {store::archive_key(key, number)}),
           [this](store::scripts::Code code) { had_record |= code == store::scripts::Code::ok; },

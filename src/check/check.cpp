@@ -134,8 +134,9 @@ void check_scripts(const config::Config& config, const MasterCheck& node,
                    client::BatchClient& client, std::vector<Finding>& findings) {
   if (!node.facts.tried || has_failure(findings)) return;
 
-  const std::optional<Finding> problem =
-      run_trial(config, client, node, node.key, node.facts.error_of(Access::record).empty());
+  const bool has_record =
+      node.facts.error_of(Access::record).empty() && node.facts.error_of(Access::archive).empty();
+  const std::optional<Finding> problem = run_trial(config, client, node, node.key, has_record);
   findings.push_back(problem.value_or(Finding{Severity::good, "scripts", "trial runs succeeded"}));
 }
 
@@ -261,7 +262,6 @@ int check_servers(const config::Config& config, client::BatchClient& client, Log
   print_findings(config, servers, list);
 
   if (!has_quorum) {
-    if (config.servers.is_default) report::warn_about_default_server(log);
     log.error("too few servers are usable to acquire a lock");
     return job::exit_status(problems, job::blocking_count(config.servers.urls.size()));
   }

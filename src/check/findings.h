@@ -19,9 +19,9 @@ namespace redlock::check {
 
 using report::Severity;
 
-/// What a server can deny: the keys of the scratch lock or of --remind, the key of an arbitrary
-/// other lock, or SCAN.
-enum class Access { lock, history, record, pause, archive, remind, other_lock, scan };
+/// What a server can deny: the keys of the scratch lock or of --remind, or the key of an arbitrary
+/// other lock.
+enum class Access { lock, history, record, pause, archive, remind, other_lock };
 
 struct ServerFacts {
   /// The configured URL through which the server was reached.
@@ -56,8 +56,8 @@ struct ServerFacts {
   std::vector<std::pair<std::string, redis::Failure>> unusable_replicas;
   /// The replicas that are not known to be unusable, but could not be checked fully, and why.
   std::vector<std::pair<std::string, std::string>> unchecked_replicas;
-  /// The optional permissions that usable replicas deny.
-  std::vector<std::pair<std::string, Access>> replica_denials;
+  /// The usable replicas that deny SCAN, although the master allows it.
+  std::vector<std::string> replicas_without_scan;
   std::vector<Duration> round_trips;
   /// The certificates of the connections to the server and to its replicas.
   redis::Certificates certificates;

@@ -24,8 +24,6 @@ struct OptionalPermission {
   const char* effect;
 };
 constexpr const char* kEffectWithoutScan = "the monitor, other listings and patterns fail";
-constexpr const char* kEffectWithoutPause =
-    "--pause and --resume fail, and runs can start during a pause";
 constexpr OptionalPermission kOptionalPermissions[] = {
     {"scan", kEffectWithoutScan},
     {"zadd zrange zrank zrem publish subscribe unsubscribe",
@@ -42,12 +40,9 @@ constexpr OptionalPermission kOptionalPermissions[] = {
     {"asking readwrite", "runs and listings cannot follow a slot migration"},
 };
 
-/// The ACL pattern for the lock keys whose names match `names`. An ACL pattern cannot contain a
-/// space, so `?` stands for the special bytes of the prefix.
+/// The ACL pattern for the lock keys whose names match `names`.
 LockKey lock_pattern(const std::string& prefix, std::string_view names) {
-  std::string pattern = store::escape_pattern(prefix);
-  std::ranges::replace_if(pattern, needs_cli_quotes, '?');
-  return LockKey(pattern.append(names));
+  return LockKey(store::acl_pattern(prefix).append(names));
 }
 
 /// The start of the auxiliary keys and channels of `locks`: `{LOCKS}`, or `LOCKS` with a hash tag.
@@ -84,8 +79,8 @@ class PermissionChecks {
 
     const bool has_required = facts_.tried && check_required();
     const bool has_optional = check_optional();
-    check_replica_denials();
-    if (has_required && has_optional && facts_.replica_denials.empty()) report_sufficient();
+    check_replica_scans();
+    if (has_required && has_optional && facts_.replicas_without_scan.empty()) report_sufficient();
     if (!facts_.failures.contains("eval")) check_keys();
     return std::move(findings_);
   }
@@ -219,23 +214,21 @@ class PermissionChecks {
     return succeeded;
   }
 
-  /// Warns of the optional permissions that a replica denies.
-  void check_replica_denials() {
-    for (const auto& [replica, access] : facts_.replica_denials) {
-      const bool is_scan = access == Access::scan;
-      // The rule is not for the other nodes, which reject a pattern if the user has `~*` there.
-      const std::string rule = is_scan ? "+scan" : "~" + store::pause_key(locks_);
-      add(Severity::warning, is_scan ? "rights" : "pause",
-          fmt::format("replica {} denies {}: after a failover to it, {}; to allow it, {}", replica,
-                      is_scan ? "SCAN" : "access to the pause key",
-                      is_scan ? kEffectWithoutScan : kEffectWithoutPause,
-                      acl_remedy(user_, rule, "that replica")));
+  void check_replica_scans() {
+    for (const std::string& replica : facts_.replicas_without_scan) {
+      add(Severity::warning, "rights",
+          fmt::format("replica {} denies SCAN: after a failover to it, {}; to allow it, {}",
+                      replica, kEffectWithoutScan, acl_remedy(user_, "+scan", "that replica")));
     }
   }
 
   void report_sufficient() {
     const std::vector<std::string> key_errors = facts_.key_errors();
-    if (redis::is_key_denied(facts_.error_of(Access::record)) ||
+    const auto is_denied = [this](Access access) {
+      return redis::is_key_denied(facts_.error_of(access));
+    };
+    const Access needed[] = {Access::history, Access::pause, Access::record, Access::archive};
+    if (std::ranges::any_of(needed, is_denied) ||
         is_request_failure(facts_.error_of(Access::other_lock)) ||
         std::ranges::any_of(key_errors, is_request_failure))
       return;
@@ -270,27 +263,30 @@ class PermissionChecks {
     if (std::ranges::any_of(facts_.key_errors(), is_request_failure)) return;
     if (report_denial(Access::lock, key_rules(locks_), {Severity::bad, "keys", ""})) return;
 
-    report_denial(
-        Access::history, "~" + auxiliary_stem(locks_) + ":history*",
-        {Severity::warning, "history", "runs are not recorded, so they cannot be monitored"});
+    report_denial(Access::history, "~" + auxiliary_stem(locks_) + ":history*", history_finding());
     check_occurrence_keys();
     report_denial(Access::pause, "~" + store::pause_key(locks_),
-                  {Severity::warning, "pause", kEffectWithoutPause});
+                  {Severity::bad, "pause", "runs, --pause and --resume fail"});
+  }
+
+  /// A run omits the history if a proxy cannot route its key, but not if the ACL denies it.
+  Finding history_finding() const {
+    if (redis::is_key_denied(facts_.error_of(Access::history)))
+      return {Severity::bad, "history", "runs fail, because they cannot be recorded"};
+    return {Severity::warning, "history", "runs are not recorded, so they cannot be monitored"};
   }
 
   void check_occurrence_keys() {
-    const Finding record{config_.lock.occurrence.exists() ? Severity::bad : Severity::warning,
-                         "occurrences",
+    const Severity severity = config_.lock.occurrence.exists() ? Severity::bad : Severity::warning;
+    const Finding record{severity, "occurrences",
                          "--schedule, --once-for and --remind cannot access their record"};
-    if (report_denial(Access::record, "~" + store::occurrence_key(locks_), record)) return;
-
     const Finding remind{Severity::warning, "occurrences", "--remind cannot store its state"};
-    if (report_denial(Access::remind, key_rules(locks_), remind)) return;
+    if (!report_denial(Access::record, "~" + store::occurrence_key(locks_), record))
+      report_denial(Access::remind, key_rules(locks_), remind);
 
     report_denial(
         Access::archive, "~" + auxiliary_stem(locks_) + ":archive/*",
-        {Severity::warning, "occurrences",
-         "only the last 128 IDs of a job stay done, because its archives cannot be used"});
+        {severity, "occurrences", "--schedule and --once-for cannot access their archives"});
   }
 
   const ServerFacts& facts_;

@@ -17,10 +17,11 @@ class ReplicaCheck : public client::Pipeline {
  public:
   ReplicaCheck(const config::Config& config, const MasterCheck* master, std::size_t /*index*/) {
     const LockKey& key = master->key;
-    const bool needs_record = config.lock.occurrence.exists();
+    const std::string history = store::history_key(key, store::HistoryKey::standard);
 
     // A replica in a cluster starts no script, so the commands of the scripts are sent directly.
     std::vector<redis::Command> required{declare_key(key, store::fence_key(key)),
+                                         declare_key(key, history),
                                          {"GET", key.get()},
                                          {"SET", key.get(), "", "PX", "1"},
                                          {"PTTL", key.get()},
@@ -28,6 +29,10 @@ class ReplicaCheck : public client::Pipeline {
                                          {"DEL", key.get()}};
     if (!redis::is_key_denied(master->facts.error_of(Access::other_lock)))
       required.push_back({"GET", other_lock_key(config.lock.prefix).get()});
+    if (config.lock.occurrence.exists()) {
+      required.push_back(declare_key(key, store::occurrence_key(key)));
+      required.push_back(declare_key(key, store::archive_key(key, 0)));
+    }
     for (const redis::Command& command : required) {
       send(command, [this](const Reply& reply) {
         note_request_error(reply);
@@ -41,23 +46,18 @@ class ReplicaCheck : public client::Pipeline {
 
     send(declare_key(key, store::pause_key(key)), [this](const Reply& reply) {
       note_request_error(reply);
-      if (redis::is_key_denied(reply.text)) optional_denials.push_back(Access::pause);
-    });
-
-    send(declare_key(key, store::occurrence_key(key)), [this, needs_record](const Reply& reply) {
-      note_request_error(reply);
-      if (needs_record) note_denial(reply);
+      note_denial(reply);
       send({"TIME"}, [this](const Reply& time) { on_time(time); });
       send({"SCAN", "0", "COUNT", "1"}, [this](const Reply& scan) {
         note_request_error(scan);
-        if (redis::is_denied_by_acl(scan.text)) optional_denials.push_back(Access::scan);
+        denies_scan = redis::is_denied_by_acl(scan.text);
       });
     });
   }
 
   std::optional<Duration> ahead;
   std::optional<redis::Failure> denial;
-  std::vector<Access> optional_denials;
+  bool denies_scan = false;
   std::string request_error;
   std::string clock_error;
 
@@ -126,10 +126,8 @@ void check_replicas(const config::Config& config, client::BatchClient& client, M
       facts.unchecked_replicas.emplace_back(replica.server, replica.clock_error);
     }
 
-    for (const Access access : replica.optional_denials) {
-      if (replica.denial || (access == Access::scan && facts.failures.contains("scan"))) continue;
-      facts.replica_denials.emplace_back(replica.server, access);
-    }
+    if (replica.denies_scan && !replica.denial && !facts.failures.contains("scan"))
+      facts.replicas_without_scan.push_back(replica.server);
     if (replica.ahead && facts.ahead)
       facts.replica_offsets.emplace_back(replica.server, *replica.ahead - *facts.ahead);
     add_certificates(facts.certificates, replica);

@@ -7,25 +7,22 @@
 #include <climits>
 
 #include "base/printable.h"
+#include "store/keys.h"
 
 namespace redlock::check {
 namespace {
 
 /// Quotes `text` for redis-cli, if necessary.
 std::string cli_word(const std::string& text) {
-  if (std::ranges::none_of(text, needs_cli_quotes)) return text;
+  if (std::ranges::none_of(text, store::needs_cli_quotes)) return text;
 
   std::string escaped;
   for (const char c : text)
-    escaped += needs_cli_quotes(c) || c == '\\' ? escaped_byte(c) : std::string{c};
+    escaped += store::needs_cli_quotes(c) || c == '\\' ? escaped_byte(c) : std::string{c};
   return '"' + escaped + '"';
 }
 
 }  // namespace
-
-bool needs_cli_quotes(char c) {
-  return c <= ' ' || c > '~' || c == '"' || c == '\'';
-}
 
 std::string keep_settings(const redis::ServerInfo& info,
                           const std::vector<std::string_view>& settings) {

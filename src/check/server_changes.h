@@ -14,9 +14,6 @@
 
 namespace redlock::check {
 
-/// Whether `c` cannot be printed as part of an unquoted word for redis-cli.
-bool needs_cli_quotes(char c);
-
 /// How to keep `settings`, such as "appendonly yes", across a restart of the server with `info`.
 /// The result is a clause that ends with the settings, on lines of their own.
 std::string keep_settings(const redis::ServerInfo& info,

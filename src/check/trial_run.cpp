@@ -83,7 +83,7 @@ class Trial : public KeyRemoval {
  private:
   static constexpr core::Attempt kAttempt{1};
 
-  /// Repeats an acquire without the optional keys that the server rejects, as a run does.
+  /// Repeats an acquire with another history key if a proxy rejects it, as a run does.
   void find_usable_keys() {
     const store::LeaseParameters run = new_run(occurrence_);
     execute(run, acquire(run), [this, request = acquire(run)](const redis::Reply& reply) {
@@ -248,9 +248,6 @@ class Trial : public KeyRemoval {
   }
 
   void verify_history(const redis::Reply& reply) {
-    // Dragonfly accepts a script with a denied history key, and the run is then not recorded.
-    if (redis::is_key_denied(reply.text)) return;
-
     const std::optional<store::History> history = store::parse_history(reply);
     const auto is_recorded = [&history](const auto& result) {
       const auto run = std::ranges::find(history->runs, result.first, &store::HistoryEntry::id);

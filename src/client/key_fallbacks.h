@@ -1,5 +1,8 @@
-// Decides which optional keys the requests of a lease use on one server, whose ACL or proxy may
-// reject some of them. What an acquire or heal has learned applies to all later requests. No I/O.
+// Decides which keys the requests of a lease use on one server, which may reject some. No I/O.
+//
+// An acquire or heal omits a key only if a proxy cannot route it, and that applies to all later
+// requests. A key that the ACL denies makes it fail: without that key, a run could ignore a pause
+// or repeat an occurrence. A release omits any key that it must, in order to free the lock.
 #pragma once
 
 #include "redis/reply.h"
@@ -21,10 +24,6 @@ class KeyFallbacks {
  private:
   /// The form of the history key to use: the first one that the server has not rejected.
   store::HistoryKey history_ = store::HistoryKey::standard;
-  /// Becomes `skip` once the ACL has denied the pause key, so that later requests omit that key.
-  store::PauseCheck pause_check_ = store::PauseCheck::read;
-  /// Whether requests include the occurrence's archive key; false once the ACL has denied it.
-  bool archives_ = true;
 };
 
 }  // namespace redlock::client

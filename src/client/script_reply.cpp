@@ -25,7 +25,7 @@ store::ParsedReply parse_script_reply(const redis::Url& url, const store::LeaseP
 
   store::ParsedReply parsed = request.reads_starts ? store::parse_once_reply(reply)
                                                    : store::parse_reply(request.kind, reply);
-  parsed.outcome.pause_hidden = request.checks_pause && request.pause == store::PauseCheck::skip;
+  parsed.outcome.key_denied = redis::is_key_denied(reply.text);
 
   const store::scripts::Code code{reply.elements.empty() ? 0 : reply.elements[0].integer};
   if (parsed.outcome.reply_code == core::ReplyCode::misconfigured &&
@@ -39,9 +39,6 @@ store::ParsedReply parse_script_reply(const redis::Url& url, const store::LeaseP
     const std::string key = in_archive ? store::archive_key(lease.key, lease.occurrence)
                                        : store::occurrence_key(lease.key);
     parsed.outcome.reason = store::invalid_record_text(key);
-  } else if ((request.reads_starts || request.start) && redis::is_key_denied(reply.text)) {
-    parsed.outcome.reason += " (an occurrence also requires the key '" +
-                             printable(store::occurrence_key(lease.key)) + "')";
   }
   return parsed;
 }

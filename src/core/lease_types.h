@@ -145,8 +145,8 @@ struct Retaken {
 };
 struct GaveUp {
   Refusal why;
-  /// COMMAND must not start without the lock: a reported holder or its successor may have it, or
-  /// the occurrence may have no attempt left.
+  /// COMMAND must not start without the lock: a reported holder or its successor may have it, the
+  /// occurrence may have no attempt left, or the ACL denies a key.
   bool requires_lock = false;
   /// The last reported holder is a pause (--pause).
   bool paused = false;
@@ -186,7 +186,9 @@ struct ServerReport {
   Duration round_trip;
   Duration latency;
   bool overdue = false;
+  /// These two are set if any reply so far has had them.
   bool uptime_hidden = false;
+  bool key_denied = false;
   TimePoint received_at;
   /// Send time of the first of the consecutive requests that failed or have no reply yet; never()
   /// if there is no such request.

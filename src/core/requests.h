@@ -172,8 +172,8 @@ struct Outcome {
   std::string evicted;
   /// acquire: we lack the permission to query the server's uptime.
   bool uptime_hidden = false;
-  /// acquire: we lack the permission to read the pause.
-  bool pause_hidden = false;
+  /// refused: the ACL denies a key of the request.
+  bool key_denied = false;
   /// Explains below_min_uptime, an error, or why a queue request could not subscribe to
   /// notifications. May quote the server or the system, but never contains a secret.
   std::string reason;

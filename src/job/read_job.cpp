@@ -228,12 +228,15 @@ class JobReader : public client::Pipeline {
     const std::string& id = config_.lock.occurrence.id;
     const std::string key = store::archive_key(copy.key, id);
     send(store::record_command(key), [&copy, &id, key](const redis::Reply& reply) {
-      // Ignores a denied archive, because runs with this ACL do not use it either.
-      if (copy.record.error || redis::is_key_denied(reply.text)) return;
+      // A denied archive makes the occurrence unknown, unless the record still has it.
+      const bool is_denied = redis::is_key_denied(reply.text);
+      const bool is_recent =
+          std::ranges::count(copy.record.occurrences, id, &store::StoredOccurrence::id) > 0;
+      if (copy.record.error || (is_denied && is_recent)) return;
 
       const store::OccurrenceRecord archive = store::parse_record(reply, key, id);
       copy.record.error = archive.error;
-      if (archive.error && !archive.is_invalid)
+      if (archive.error && !archive.is_invalid && !is_denied)
         set_read_failure(copy.detail_failure, key, "occurrence record", reply);
 
       const auto archived =

@@ -55,8 +55,8 @@ class AcquireLogger {
   void log_acquired(const core::Granted& granted, TimePoint now);
   void log_unavailable(TimePoint now);
   void log_denied(TimePoint now);
+  std::string denied_key_advice() const;
   void log_polling_fallback(const core::ServerReply& reply);
-  void log_hidden_pause(const core::ServerReply& reply);
   void warn_about_other_zone(const std::string& previous);
   void log_already_done();
   void log_exhausted();

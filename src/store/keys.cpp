@@ -248,4 +248,25 @@ std::string escape_pattern(std::string_view text) {
   return backslash_escaped(text, "*?[]\\^");
 }
 
+bool needs_cli_quotes(char c) {
+  return c <= ' ' || c > '~' || c == '"' || c == '\'';
+}
+
+std::string acl_pattern(std::string_view text) {
+  std::string pattern = escape_pattern(text);
+  std::ranges::replace_if(pattern, needs_cli_quotes, '?');
+  return pattern;
+}
+
+std::string acl_rules(const LockKey& key, const std::vector<LockKey>& slots) {
+  std::string rules =
+      "~" + acl_pattern(key.get()) + " ~" + acl_pattern(auxiliary_key(key, ":")) + "*";
+  if (slots.size() <= 1) return rules;
+
+  // The first slot ends in "#1". Its counter starts with a brace, unless the slot has a hash tag.
+  const std::string& first = slots.front().get();
+  const std::string any_slot = acl_pattern(first.substr(0, first.size() - 1)) + "*";
+  return rules + " ~" + any_slot + (has_hash_tag(first) ? "" : " ~{" + any_slot);
+}
+
 }  // namespace redlock::store

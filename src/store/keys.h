@@ -79,5 +79,12 @@ std::string notification_channel(const LockKey& key);
 
 /// Escapes `text` for use in a SCAN or ACL pattern.
 std::string escape_pattern(std::string_view text);
+/// Whether `c` cannot be printed as part of an unquoted word for redis-cli.
+bool needs_cli_quotes(char c);
+/// An ACL pattern that matches `text`, as a word for redis-cli. A pattern cannot contain a space,
+/// so `?` stands for each byte that would need quotes.
+std::string acl_pattern(std::string_view text);
+/// The rules for ACL SETUSER that allow all keys of the job `key`. `slots` are its slot_keys().
+std::string acl_rules(const LockKey& key, const std::vector<LockKey>& slots);
 
 }  // namespace redlock::store

@@ -82,8 +82,7 @@ struct ScriptValues {
   }
   std::string pause_check() const {
     if (!request.checks_pause) return "granted";
-    if (request.reads_pause()) return "read";
-    return request.pause >= PauseCheck::migrating ? "migrating" : "skip";
+    return request.reads_pause() ? "read" : "migrating";
   }
   std::string uses_history() const { return has_history() ? "1" : "0"; }
   std::string fence() const { return raises_counter() ? std::to_string(request.fence.get()) : "0"; }

@@ -64,7 +64,6 @@ struct LeaseParameters {
 /// How a request with `checks_pause` uses the pause key.
 enum class PauseCheck {
   read,
-  skip,       ///< the ACL denies the key, so only a pause in the lock key applies
   migrating,  ///< a slot migration separates the keys: an acquire reports a holder, or else fails
   alone,      ///< as `migrating`, but the request reads the pause key instead of the lock key
 };

@@ -31,8 +31,8 @@ Run start_holder(Launch launch) {
 TEST_CASE("--break works with the permissions for a single lock") {
   RedisServer server;
   server.command({"ACL", "SETUSER", "u", "on", ">pw", "~" + kJobKey, "~" + kJobFence,
-                  "~{lock:job}:history{*}:fence", "+eval", "+get", "+set", "+pttl", "+pexpire",
-                  "+del"});
+                  "~{lock:job}:history{*}:fence", "~{lock:job}:pause*", "+eval", "+get", "+set",
+                  "+pttl", "+pexpire", "+del"});
   const Run holder = start_holder(redlock({"-r", server.url("u:pw")}));
   const ProcessResult result = redlock({"-r", server.url("u:pw")}).args(kBreak).run();
   CHECK_EXIT(result, exit_with(0));

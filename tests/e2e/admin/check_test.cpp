@@ -157,13 +157,14 @@ TEST_CASE("concurrent --check commands pass, also below --min-uptime, and are no
     CHECK(redlock(server, {option, "--json"}).run().out == "[]\n");
 }
 
-TEST_CASE("--check tests the scripts without the optional keys that the ACL denies") {
+TEST_CASE("--check tests the scripts without an occurrence if the ACL denies the archives") {
   RedisServer server;
   server.command({"ACL", "SETUSER", "u", "on", ">pw", "+@all", "&*", "~lock:*", "~*}:waiters",
-                  "~{lock:*check}:fence", "~{lock:*[0-9]}:fence"});
+                  "~{lock:redlock-run?--check}:fence", "~{lock:*[0-9]}:fence", "~*:history*",
+                  "~*:pause*", "~{lock:*check}:once*"});
   const ProcessResult result = check(server.url("u:pw"));
   CHECK_EXIT(result, exit_with(0));
-  CHECK(contains(result.out, "WARN  history"));
+  CHECK(contains(result.out, "~{lock:*}:archive/*"));
   CHECK_MESSAGE(contains(result.out, "OK    scripts"), result.out);
   CHECK(server.keys().empty());
 }
@@ -457,8 +458,8 @@ TEST_CASE("--check names the ACL rule for the pause key") {
                   "~{lock:redlock-run?--check}:fence", "~*:history{*", "~*:once{*"});
   const std::string rule = "~{lock:*}:pause{lock:*}:fence";
   const ProcessResult result = check(server.url("u:pw"));
-  CHECK_EXIT(result, exit_with(0));
-  CHECK(contains(result.out, "WARN  pause"));
+  CHECK_EXIT(result, exit_with(78));
+  CHECK(contains(result.out, "FAIL  pause"));
   CHECK(contains(result.out, rule));
   server.command({"ACL", "SETUSER", "u", rule});
   CHECK(!contains(check(server.url("u:pw")).out, "pause"));
@@ -475,11 +476,12 @@ TEST_CASE("--check names the configuration file, a hidden one, and the source of
     auto json = nlohmann::json::parse(Launch(launch).args({"--json"}).args(args).run().out);
     return nlohmann::json{json["config_file"], json["hidden_config_file"], json["server_source"]};
   };
-  CHECK(sources({}) == nlohmann::json{nullptr, nullptr, "default"});
+  const StringList server{"-r", "redis://lock-server"};
+  CHECK(sources(server) == nlohmann::json{nullptr, nullptr, "--redis"});
   sandbox.write(system_file, "redis = redis://lock-server\n");
   CHECK(sources({}) == nlohmann::json{system_file, nullptr, system_file + ":1: redis"});
   sandbox.write(user_file, "ttl = 10s\n");
-  CHECK(sources({}) == nlohmann::json{user_file, system_file, "default"});
+  CHECK(sources(server) == nlohmann::json{user_file, system_file, "--redis"});
   CHECK(sources({"--config", system_file, "--redis", "redis://lock-server"}) ==
         nlohmann::json{system_file, user_file, "--redis"});
   CHECK(launch.env("REDLOCK_RUN_REDIS", "redis://lock-server")

@@ -127,7 +127,11 @@ TEST_CASE("--check agrees with runs: permissions and prefixes") {
       {"without SET", with_acl(kFullAcl + "-set"), 78, " command", "cron +set\n"},
       {"without the auxiliary keys", with_acl("~lock:* &* +@all"), 78, "NOPERM"},
       {"without the record", with_acl(kCounters + "~*:history* ~*:pause* ~*:waiters"), 0, "NOPERM"},
-      {"without the history", with_acl(kCounters + "~*:once* ~*:pause* ~*:waiters"), 0, "NOPERM"},
+      {"without the history", with_acl(kCounters + "~*:once* ~*:pause* ~*:waiters"), 78, "NOPERM"},
+      {"without the pause", with_acl(kCounters + "~*:once* ~*:history* ~*:waiters"), 78, "NOPERM"},
+      {"without the archives",
+       with_acl(kCounters + "~*[^0-9]:once* ~*[0-9]}:once* ~*:history* ~*:pause* ~*:waiters"), 0,
+       "NOPERM", "their archives"},
       {"without the wait queue", with_acl("~lock:* ~*:fence &* +@all"), 0, "", "waiters poll"},
       {"the keys of another prefix", with_acl(kMinimalAcl, "app:"), 69, "NOPERM"},
       {"an empty prefix", with_acl(kMinimalAcl, ""), 69, "NOPERM"},
@@ -349,14 +353,13 @@ std::function<void(Site&)> with_replica_acl(const Args& rules) {
   };
 }
 
-TEST_CASE("the advice for a key that only a replica denies can be applied") {
-  Site site;
-  with_replica_acl({"resetkeys", "~lock:*", "~{lock:redlock-run?--check}:fence"})(site);
-  CHECK(contains(site.check().text, "denies access to the pause key"));
-  for (const Finding& finding : site.check().findings) {
-    if (finding.about == "pause") site.follow(finding);
+TEST_CASE("a key that only a replica denies is reported as a danger in a failover") {
+  for (const char* other_key : {"~*:history*", "~*:pause*"}) {
+    Site site;
+    with_replica_acl({"resetkeys", "~lock:*", "~{lock:redlock-run?--check}:fence", other_key})(
+        site);
+    CHECK(contains(site.check().text, "a failover to it would stop running jobs"));
   }
-  CHECK_FALSE(contains(site.check().text, "pause key"));
 }
 
 void add_sentinel_minority(Site& site) {

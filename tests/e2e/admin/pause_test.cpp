@@ -176,25 +176,23 @@ TEST_CASE("a pause that too few replicas acknowledge is not confirmed") {
   CHECK(contains(result.err, "only 0 of 1 replicas"));
 }
 
-TEST_CASE("the permissions for the pause and for the history are independent") {
+TEST_CASE("a user without the pause key can neither pause a job nor run a paused one") {
   RedisServer server;
   const OnceJob admin(server);
   const OnceJob job({"-r", server.url("cron:pw")});
-  const auto allow = [&](const std::string& key) {
-    server.command({"ACL", "SETUSER", "cron", "reset", "on", ">pw", "+@all", "~" + kJobKey,
-                    "~" + kJobFence, "~" + key});
-  };
-  allow(kJobHistory);
+  server.command({"ACL", "SETUSER", "cron", "on", ">pw", "+@all", "~" + kJobKey, "~" + kJobFence,
+                  "~" + kJobHistory});
   CHECK(contains(job.manage({"--status"}).out, "pause unknown"));
-  CHECK(job.launch({}).run().err == "");
-  CHECK_EXIT(admin.manage({"--history", "--within", "1h"}), exit_with(0));
-  CHECK(contains(job.launch({"-v"}).run().err, kJobPause));
   CHECK_EXIT(job.manage({"--pause", "1h"}), exit_with(77));
+
+  // The lock key has no copy of a pause that was set while the job was running.
   CHECK_EXIT(admin.manage({"--pause", "1h"}), exit_with(0));
-  check_paused(job.launch({}).run());
-  allow(kJobPause);
   server.del(kJobKey);
+  CHECK_EXIT(job.launch({}).run(), exit_with(77));
+
+  server.command({"ACL", "SETUSER", "cron", "~" + kJobPause});
   check_paused(job.launch({}).run());
+  CHECK(job.starts() == "");
 }
 
 TEST_CASE("a job can be paused and resumed during a slot migration") {

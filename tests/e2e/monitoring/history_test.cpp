@@ -355,15 +355,12 @@ TEST_CASE("the minimum ACL permissions for locking suffice to record and read th
   CHECK(contains(run({"--history", "job"}).out, "  ok\n"));
   // The outcome is recorded even without access to the wait queue.
   server.command({"ACL", "SETUSER", "cron", "resetkeys", "~lock:one", "~{lock:one}:fence",
-                  "~{lock:one}:history{}:fence"});
+                  "~{lock:one}:history{}:fence", "~{lock:one}:pause{lock:one}:fence"});
   CHECK_EXIT(run({"one", "true"}), exit_with(0));
   CHECK(contains(run({"--history", "one"}).out, "  ok\n"));
   CHECK_EXIT(run({"--status", "one"}), exit_with(0));
-  // Without access to the history key, the run is not recorded and needs no further permission.
+  // Without access to the history key, the result is an error, not an empty history.
   server.command({"ACL", "SETUSER", "cron", "resetkeys", "~lock:other", "~{lock:other}:fence"});
-  CHECK_EXIT(run({"other", "true"}), exit_with(0));
-  CHECK(!server.exists("{lock:other}:history{}:fence"));
-  CHECK(!server.exists("lock:other"));
   const ProcessResult refused = run({"--history", "other"});
   CHECK_EXIT(refused, exit_with(77));
   CHECK_MESSAGE(contains(refused.err, server.name()), refused.err);

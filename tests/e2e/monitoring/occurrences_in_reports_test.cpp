@@ -177,6 +177,8 @@ TEST_CASE("an ACL without the record matters only if an occurrence is requested"
   CHECK(client.json({"--status", "job"})["occurrence_state"] == "unknown");
   CHECK(contains(client.run({"--status", "job", "--once-for", "v1"}).out,
                  "'v1': unknown; " + server.name() + ": NOPERM"));
+
+  server.command({"ACL", "SETUSER", "old", "~*:pause*"});
   client.run({"--min-hold", "1h", "job", "true"});
   for (const char* option : {"--history", "--list"}) CHECK(client.run({option}).err.empty());
 
@@ -184,8 +186,10 @@ TEST_CASE("an ACL without the record matters only if an occurrence is requested"
   const std::string findings = client.run({"--check", "--once-for", "v1"}, 78).out;
   const std::string rule = "~{lock:*}:once{lock:*}:fence";
   CHECK(contains(findings, rule));
+  const std::string archives = "~{lock:*}:archive/*";
+  CHECK(contains(findings, archives));
   CHECK(!contains(findings, "OK    rights"));
-  server.command({"ACL", "SETUSER", "old", rule});
+  server.command({"ACL", "SETUSER", "old", rule, archives});
   CHECK(contains(client.run({"--check", "--once-for", "v1"}).out, "OK    rights"));
 }
 
@@ -206,7 +210,7 @@ TEST_CASE("occurrences are shown through Sentinel, and --check tests the record 
   client.run({"--once-for", "v1", "job", "true"});
   client.check_done("v1");
   group.server(1).command({"ACL", "SETUSER", "default", "resetkeys", "~lock:*", "~*}:waiters",
-                           "~{lock:redlock-run?--check}:fence"});
+                           "~{lock:redlock-run?--check}:fence", "~*:history*", "~*:pause*"});
   CHECK(!contains(client.run({"--check"}).out, "WARN  replica"));
   CHECK(contains(client.run({"--check", "--once-for", "v1"}).out, "WARN  replica"));
 }

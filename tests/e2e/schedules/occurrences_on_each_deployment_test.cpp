@@ -30,13 +30,13 @@ void add_minimal_user(RedisServer& server, const std::string& pattern) {
               .text == "OK");
 }
 
-TEST_CASE("the minimal ACL covers the record, and a missing permission names its key") {
+TEST_CASE("the minimal ACL covers the record, and a missing permission names a pattern") {
   RedisServer server;
   const OnceJob job({"-r", server.url("cron:secret")});
   add_minimal_user(server, "~" + kJobFence);
   const ProcessResult denied = job.run("x");
   CHECK_EXIT(denied, exit_with(77));
-  CHECK(contains(denied.err, kJobRecord));
+  CHECK(contains(denied.err, "~{lock:job}:*"));
   add_minimal_user(server, "~{lock:*}:fence");
   check_runs_once(job);
 }

@@ -121,7 +121,8 @@ TEST_CASE("an archive is bounded, and dropping an ID is reported once if it is r
       return job.launch({"-q", "--once-for", id}).run().err;
     };
     CHECK(output(ids[140]) == "");
-    CHECK(contains(output(ids[141]), "recent occurrence '" + ids[1] + "' was deleted"));
+    CHECK(
+        contains(output(ids[141]), "recent occurrence '" + ids[1] + "' was deleted to make room"));
     CHECK(output(ids[142]) == "");
     CHECK(std::ranges::count(quorum[0].get(store::archive_key(kLock, "0")).value(), '\n') == 141);
   }
@@ -167,19 +168,17 @@ TEST_CASE("the stored size is within the bound in src/store/README.md") {
   CHECK(size_of(kJobRecord) <= id_bytes * 64 * 2);
 }
 
-TEST_CASE("an ACL that lists individual keys keeps 128 IDs, and reports when that is too few") {
+TEST_CASE("without access to the archives, only a recent ID has a known state") {
   RedisServer server;
-  server.command({"ACL", "SETUSER", "cron", "on", ">secret", "+eval", "+get", "+set", "+pttl",
-                  "+pexpire", "+del", "~" + kJobKey, "~" + kJobFence, "~" + kJobHistory,
-                  "~" + kJobRecord, "~" + kJobPause, "~{lock:job}:history{lock:job}:fence"});
+  server.command({"ACL", "SETUSER", "cron", "on", ">secret", "+@all", "~" + kJobKey,
+                  "~" + kJobFence, "~{lock:job}:history*", "~" + kJobRecord, "~" + kJobPause});
+  CHECK_EXIT(OnceJob(server).run("recent"), exit_with(0));
+
   const OnceJob job({"-r", server.url("cron:secret")});
-  for (int i = 0; i < 128; ++i)
-    CHECK(job.launch({"-q", "--once-for", std::to_string(i)}).run().err == "");
-  CHECK(contains(job.run("0").err, phrase::kAlreadyDone));
-  CHECK(
-      contains(job.launch({"-q", "--once-for", "new"}).run().err, "'0' was deleted to make room"));
-  CHECK(contains(job.manage({"--history"}).out, "new"));
-  CHECK_EXIT(job.manage({"--yes", "--forget"}), exit_with(0));
+  CHECK(contains(job.manage({"--status", "--once-for", "recent"}).out, "'recent': done"));
+  const ProcessResult old = job.manage({"--status", "--once-for", "old"});
+  CHECK_EXIT(old, exit_with(0));
+  CHECK_MESSAGE(contains(old.out, "'old': unknown; " + server.name() + ": NOPERM"), old.out);
 }
 
 TEST_CASE("an archive that contains other data is named, and left unchanged") {

@@ -72,42 +72,35 @@ const std::string kOutOfMemory =
     "if (name == 'SET' or name == 'ZADD') and redis.call('EXISTS', 'full') == 1 then "
     "return {err = '-ERR Out of memory'} end";
 
-TEST_CASE("a job runs on Dragonfly without an optional key, and --check reports the effect") {
-  for (const auto& row :
-       std::vector<std::pair<std::string, std::string>>{{":history", "runs are not recorded"},
-                                                        {":archive/", "only the last 128 IDs"},
-                                                        {":pause", "--pause and --resume fail"},
-                                                        {":waiters", "~{lock:* +zadd"}}) {
-    CAPTURE(row.first);
-    EmulatedServer dragonfly(deny_if("key:find('" + row.first + "')"));
-    const OnceJob job(dragonfly.options());
-    CHECK_EXIT(job.launch({}).run(), exit_with(0));
-    for (int i = 0; i < 2; ++i) CHECK_EXIT(job.run("a"), exit_with(0));
-    CHECK(job.starts() == ";a;");
-    CHECK_EXIT(job.manage({"--status"}), exit_with(0));
-    const std::string check = dragonfly.check();
-    CHECK_MESSAGE(contains(check, row.second), check);
-    CHECK_MESSAGE(contains(check, "trial runs succeeded"), check);
-  }
+TEST_CASE("a job runs on Dragonfly without the wait queue, and --check reports the effect") {
+  EmulatedServer dragonfly(deny_if("key:find(':waiters')"));
+  const OnceJob job(dragonfly.options());
+  CHECK_EXIT(job.launch({}).run(), exit_with(0));
+  for (int i = 0; i < 2; ++i) CHECK_EXIT(job.run("a"), exit_with(0));
+  CHECK(job.starts() == ";a;");
+  CHECK_EXIT(job.manage({"--status"}), exit_with(0));
+
+  const std::string check = dragonfly.check();
+  CHECK_MESSAGE(contains(check, "~{lock:* +zadd"), check);
+  CHECK_MESSAGE(contains(check, "trial runs succeeded"), check);
 }
 
-TEST_CASE("a job runs if the same error rejects a whole script that declares an optional key") {
-  RedisServer server;
-  const Gateway gateway(server.port(), [](const Args& command, bool) {
-    for (const std::string& word : command) {
-      for (const char* key : {"}:history", "}:archive/", "}:pause"})
-        if (contains(word, key)) return Gateway::failing_command(kDenial);
-    }
-    return command;
-  });
-  const OnceJob job(Args{"-r", gateway.url()});
-  for (int i = 0; i < 2; ++i) CHECK_EXIT(job.run("a"), exit_with(0));
-  CHECK(job.starts() == "a;");
+TEST_CASE("--check names the effect of each key that Dragonfly denies") {
+  const std::pair<std::string, std::string> rows[] = {
+      {":history", "runs fail, because they cannot be recorded"},
+      {":archive/", "cannot access their archives"},
+      {":pause", "runs, --pause and --resume fail"}};
+  for (const auto& [key, effect] : rows) {
+    const std::string check = EmulatedServer(deny_if("key:find('" + key + "')")).check();
+    const bool is_named = contains(check, effect);
+    CHECK_MESSAGE(is_named, check);
+  }
 }
 
 TEST_CASE("a required permission that Dragonfly denies is an error") {
   for (const char* condition :
-       {"name == 'GET'", "name == 'SET'", "key == '{lock:job}:fence'", "key:find(':once{')"}) {
+       {"name == 'GET'", "name == 'SET'", "key == '{lock:job}:fence'", "key:find(':once{')",
+        "key:find(':history')", "key:find(':pause')", "key:find(':archive/')"}) {
     const std::string denied = condition;
     CAPTURE(denied);
     EmulatedServer dragonfly(deny_if(denied));

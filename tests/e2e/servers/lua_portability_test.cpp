@@ -225,7 +225,7 @@ void use_split_release(Fleet& fleet) {
     for (HostedServer& server : fleet.servers) server.execute(store::script_command(run, request));
   }
   CHECK(fleet.outcomes("split") == Args{"success"});
-  fleet.run({"--once-for", "a", "split", "false"});
+  fleet.run({"--once-for", "a", "split", "--", "false"});
 }
 
 void use_all_scripts(Interpreter interpreter) {

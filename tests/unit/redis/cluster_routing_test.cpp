@@ -152,14 +152,14 @@ TEST_CASE("a redirect without a host is resolved with CLUSTER SLOTS") {
   CHECK_MESSAGE(outcome.reply_code == ReplyCode::granted, outcome.reason);
 }
 
-TEST_CASE("a user without permission for the history can release during a slot migration") {
+TEST_CASE("a user who has lost access to the history can release during a slot migration") {
   FakeRedis owner(node([](const FakeRedis::Command& command) {
     using namespace test::resp;
-    if (command[4].find("history") != std::string::npos) {
-      return FakeResponse{error("NOPERM No permissions to access a key")};
-    }
     if (command.size() == 10 && command[5].find("fence") != std::string::npos) {
       return FakeResponse{array({integer(1), bulk("7"), bulk("")})};
+    }
+    if (command[4].find("history") != std::string::npos) {
+      return FakeResponse{error("NOPERM No permissions to access a key")};
     }
     if (command[2] == "3") return FakeResponse{error("TRYAGAIN Multiple keys request")};
     return FakeResponse{array({integer(1)})};

@@ -2,11 +2,11 @@
 --#include lib/history.lua
 --#include lib/pause.lua
 
--- luacheck: read globals LOCK_KEY FENCE_KEY PAUSE_KEY TOKEN TTL_MS MIN_FENCE
+-- luacheck: read globals LOCK_KEY HISTORY_KEY FENCE_KEY PAUSE_KEY TOKEN TTL_MS MIN_FENCE
 -- luacheck: read globals MIN_UPTIME PAUSE_CHECK USES_HISTORY
 -- MIN_UPTIME: in seconds. With '0', INFO only identifies the server; with '', it is not sent.
--- PAUSE_CHECK: only 'read' reads PAUSE_KEY. 'skip' ignores it, 'migrating' also refuses a free
---   lock, and 'granted' means that the run already holds the lease.
+-- PAUSE_CHECK: only 'read' reads PAUSE_KEY. 'migrating' refuses a free lock instead, and 'granted'
+--   means that the run already holds the lease.
 
 -- 2^53 - 1, the limit for exact integers in a Lua number, which is a double.
 local MAX_FENCE = 9007199254740991
@@ -84,6 +84,10 @@ local function acquire(slot, refusal)
   counter = tonumber(counter or '0')
   if not (counter and counter >= 0 and counter < MAX_FENCE) then return {INVALID_COUNTER} end
   local fence = ('%.0f'):format(math.max(counter + 1, tonumber(MIN_FENCE)))
+
+  -- record_run() ignores errors, and Dragonfly denies a key only when the script accesses it.
+  local recorded = USES_HISTORY and redis.pcall('GET', HISTORY_KEY)
+  if is_error(recorded) and not is_wrong_type(recorded) then return recorded end
 
   -- Write the counter first: if the server is out of memory, nothing is acquired.
   local reply = redis.pcall('SET', FENCE_KEY, fence)

@@ -3,7 +3,7 @@
 --#include lib/record.lua
 
 -- luacheck: read globals RECORD_KEY ARCHIVE_KEY OCCURRENCE START
--- ARCHIVE_KEY: the occurrence's archive, or nil if that is not accessible.
+-- ARCHIVE_KEY: the occurrence's archive, or nil if the request has had to omit it.
 -- START: the start to record, as 'STATE TOKEN', or '' if there is none.
 
 local MAX_OCCURRENCES = 64
