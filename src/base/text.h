@@ -65,6 +65,13 @@ inline bool in_comma_list(std::string_view name, std::string_view list) {
   return false;
 }
 
+/// Whether `word` has the form of a shell's variable assignment, `NAME=VALUE`.
+inline bool is_assignment(std::string_view word) {
+  const auto end = std::ranges::find_if_not(
+      word, [](char c) { return is_letter(c) || is_digit(c) || c == '_'; });
+  return end != word.begin() && end != word.end() && *end == '=';
+}
+
 /// Removes spaces and tabs from both ends.
 inline std::string_view trim_blanks(std::string_view text) {
   text.remove_prefix(std::min(text.find_first_not_of(" \t"), text.size()));

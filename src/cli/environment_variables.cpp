@@ -47,6 +47,19 @@ bool is_service_link(std::string_view name, std::string_view value) {
   return false;
 }
 
+/// Whether the variable describes the program's download, as in a container image.
+bool is_about_download(std::string_view key, std::string_view value) {
+  return in_comma_list(key, "version,ver") || in_comma_list(take_field(value, ":"), "http,https");
+}
+
+/// Whether the unknown variable with this `key` seems to be meant as a setting for `action`.
+bool is_meant_for(config::Action action, const std::string& key) {
+  const std::vector<const Option*> similar = similar_options(key);
+  // Without a similar option, a suggestion is about a setting such as the host or the password.
+  if (similar.empty()) return !suggest("--" + key, Origin::environment).empty();
+  return std::ranges::any_of(similar, [action](const Option* one) { return one->affects(action); });
+}
+
 }  // namespace
 
 OptionValues environment_values(config::GetEnv get_env) {
@@ -61,37 +74,36 @@ OptionValues environment_values(config::GetEnv get_env) {
   return values;
 }
 
-std::vector<config::Config::Warning> empty_variables(const OptionValues& given,
-                                                     config::GetEnv get_env) {
-  std::vector<config::Config::Warning> warnings;
+void reject_empty_variables(const OptionValues& given, config::Action action,
+                            config::GetEnv get_env) {
   for (const Option& option : all_options()) {
-    if (!option.has(kSafeguard) || given.contains(&option)) continue;
+    if (!option.has(kSafeguard) || !option.affects(action) || given.contains(&option)) continue;
     const std::string variable = option.variable();
     if (get_env(variable.c_str()) == nullptr) continue;
 
-    warnings.push_back(
-        {LogLevel::error,
-         fmt::format("{} is empty, so the default applies, which can weaken the lock; give the "
-                     "variable a value, or unset it",
-                     variable)});
+    // Another configuration file can have another server or prefix.
+    fail(
+        fmt::format("{} is empty, and the default can weaken the lock; give the variable a value, "
+                    "or unset it{}",
+                    variable, option.has(kNotInFile) ? kOnAllHosts : ""));
   }
-  return warnings;
 }
 
-std::vector<config::Config::Warning> unknown_variables(char* const* environment) {
-  std::vector<config::Config::Warning> warnings;
-  for (; *environment != nullptr; ++environment) {
+std::vector<std::string> check_unknown_variables(char* const* environment, config::Action action) {
+  std::vector<std::string> warnings;
+  for (; environment != nullptr && *environment != nullptr; ++environment) {
     std::string_view value = *environment;
     if (!value.starts_with(kVariablePrefix)) continue;
     const std::string_view name = take_field(value, "=");
     if (is_read_variable(name) || is_service_link(name, value)) continue;
 
-    // Only warn, not log an error, if the variable is empty or is a container image's version.
-    const bool is_harmless = value.empty() || name == "REDLOCK_RUN_VERSION";
     const std::string key = normalize_key(name);
-    warnings.push_back({is_harmless ? LogLevel::warning : LogLevel::error,
-                        fmt::format("{}: unknown variable, ignored{}", printable(name),
-                                    suggest("--" + key, Origin::environment))});
+    const std::string hint = suggest("--" + key, Origin::environment);
+    if (!value.empty() && !is_about_download(key, value) && is_meant_for(action, key)) {
+      fail(fmt::format("{}: unknown variable{}{} Rename or unset it{}", printable(name), hint,
+                       hint.ends_with('?') ? "" : ".", kOnAllHosts));
+    }
+    warnings.push_back(fmt::format("{}: unknown variable, ignored{}", printable(name), hint));
   }
   return warnings;
 }

@@ -32,16 +32,40 @@ bool is_first_cron_field(const std::string& text) {
   return schedule::parse_schedule(text + " * * * *").ok() || ::access(text.c_str(), F_OK) == 0;
 }
 
-/// Warns if `zone`, which is part of a calendar expression, is not the name of a zone file.
-void warn_about_posix_zone(Settings& settings, const std::string& zone) {
+/// Rejects `zone`, which is part of a calendar expression, if it is not the name of a zone file.
+void reject_posix_zone(const std::string& zone) {
   if (!schedule::is_posix_tz(zone) || schedule::read_zone_file(schedule::zone_path(zone))) return;
 
-  settings.warnings.push_back(
-      {LogLevel::warning,
-       fmt::format("--schedule: '{}' is read as a POSIX TZ string, whose sign is reversed: UTC+2 "
-                   "is two hours behind UTC; systemd rejects it, so use a name such as "
-                   "Europe/Berlin",
-                   zone)});
+  fail(fmt::format(
+      "--schedule: the zone '{}' would be read as a POSIX TZ string, whose sign is reversed (UTC+2 "
+      "is two hours behind UTC); use the name of an installed zone, such as Europe/Berlin{}",
+      zone, kOnAllHosts));
+}
+
+/// Rejects a start that would be skipped only because the scheduler ignores TZ, as Debian's cron
+/// does: it comes at a scheduled time in the system's zone, and the previous such time had the same
+/// ID. `current` is the occurrence in `zone`, which comes from TZ.
+void reject_start_in_system_zone(const schedule::Expression& expression,
+                                 const schedule::UtcOffset& zone,
+                                 const schedule::Occurrence& current, WallTime now) {
+  constexpr Seconds kMaxStartDelay{60};
+  if (now - current.due <= kMaxStartDelay) return;
+  const Result<schedule::UtcOffset> system = schedule::time_zone(nullptr, nullptr);
+  if (!system) return;
+
+  const WallTime start = schedule::current_occurrence(expression, system.value(), now).due;
+  if (now - start > kMaxStartDelay) return;
+
+  const WallTime before = start - schedule::kLookAhead - Seconds(1);
+  const WallTime previous = schedule::current_occurrence(expression, system.value(), before).due;
+  if (schedule::current_occurrence(expression, zone, previous).id != current.id) return;
+
+  fail(
+      fmt::format("--schedule: this is a scheduled time in the system's zone, but not in that of "
+                  "TZ, so the run "
+                  "would be skipped; if the scheduler ignores TZ, as Debian's cron does, set "
+                  "CRON_TZ=/etc/localtime{}",
+                  kOnAllHosts));
 }
 
 /// Whether each unit in the valid `duration` is shorter than the one before, as in `1h30m`.
@@ -54,20 +78,19 @@ bool has_descending_units(const std::string& duration) {
   return true;
 }
 
-/// Reports an ID that a person would type as the value of --once-per, with which the job would run
+/// Rejects an ID that a person would type as the value of --once-per, with which the job would run
 /// only once. A short hash exceeds the longest period (`1234567d`), has leading zeros (`000012d`),
-/// or repeats its unit (`7d04d9d`).
-void report_period_as_id(Settings& settings, const std::string& id) {
+/// or repeats its unit (`7d04d9d`). A version has a dot (`1.4d`).
+void reject_period_as_id(const std::string& id) {
   const Duration period = parse_duration(id).value_or(Duration::infinite());
-  const bool has_unit = is_letter(id.back());
-  if (period > core::kMaxTtl || !has_unit || id.starts_with("00") || !has_descending_units(id))
+  if (period > core::kMaxTtl || !is_letter(id.back())) return;
+  if (id.starts_with("00") || id.find('.') != std::string::npos || !has_descending_units(id))
     return;
 
-  settings.warnings.push_back(
-      {LogLevel::error,
-       fmt::format("--once-for: {0} is an ID and not a period, so the job never runs again after a "
-                   "success; to repeat it, write --once-per {0}",
-                   id)});
+  fail(fmt::format(
+      "--once-for: {0} is an ID and not a period, so the job would never run again after a "
+      "success; write --once-per {0} to repeat it, or an ID such as v{0}{1}",
+      id, kOnAllHosts));
 }
 
 void apply_schedule(Settings& settings, const std::string& text, config::GetEnv get_env,
@@ -91,7 +114,7 @@ void apply_schedule(Settings& settings, const std::string& text, config::GetEnv 
   const schedule::UtcOffset zone =
       value_or_fail(own_zone.empty() ? schedule::time_zone(cron_tz, get_env("TZ"))
                                      : schedule::shared_zone(own_zone));
-  warn_about_posix_zone(settings, own_zone);
+  reject_posix_zone(own_zone);
 
   const schedule::Occurrence current = schedule::current_occurrence(expression, zone, now);
   if (current.next_due - now > schedule::kMaxSearch) {
@@ -101,6 +124,10 @@ void apply_schedule(Settings& settings, const std::string& text, config::GetEnv 
   }
 
   config::LockConfig& lock = settings.lock;
+  const bool uses_tz = or_empty(cron_tz).empty() && get_env("TZ") != nullptr;
+  if (settings.action == config::Action::run && uses_tz && !lock.occurrence.may_poll)
+    reject_start_in_system_zone(expression, zone, current, now);
+
   lock.occurrence.id = current.id;
   lock.occurrence.details = {.schedule = schedule::canonical_text(expression),
                              .zone = schedule::zone_name(cron_tz, get_env("TZ")),
@@ -138,7 +165,7 @@ void resolve_occurrence(Settings& settings, config::GetEnv get_env, WallTime now
   occurrence.max_delay = settings.max_delay.value_or(Duration::infinite());
   occurrence.may_poll = settings.max_delay || occurrence.max_starts != 1;
   if (settings.schedule) apply_schedule(settings, *settings.schedule, get_env, now);
-  if (!settings.schedule && settings.action == run) report_period_as_id(settings, occurrence.id);
+  if (!settings.schedule && settings.action == run) reject_period_as_id(occurrence.id);
 }
 
 }  // namespace redlock::cli

@@ -6,9 +6,11 @@
 #include <cstddef>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "base/assert.h"
 #include "base/files.h"
+#include "base/secrets.h"
 #include "base/text.h"
 #include "cli/command_line.h"
 #include "cli/settings.h"
@@ -74,7 +76,7 @@ void check_subcommand(Settings& settings, const CommandLine& line, const char* s
   const std::string& command = line.rest.front();
   if (is_program(command, search_path)) {
     if (command.find('/') == std::string::npos)
-      settings.warnings.push_back({LogLevel::warning, hint + " If not, put -- before COMMAND"});
+      settings.warnings.push_back(hint + " If not, put -- before COMMAND");
   } else if (command.starts_with('-')) {
     fail("COMMAND is missing: " + hint);
   } else {
@@ -151,22 +153,43 @@ bool is_intended_name(Launcher launcher, const CommandLine& line) {
   return launcher == Launcher::interpreter && next.find('/') == std::string::npos;
 }
 
-/// Adds to `settings.warnings` if the NAME of a run is a program that starts another, or a URL.
-/// Unrelated jobs would then share a lock, so that is an error unless the rest of `line` indicates
-/// that NAME is intended. `line` must have a NAME.
-void check_name(Settings& settings, const CommandLine& line) {
+[[noreturn]] void reject_as_name(std::string_view problem, const char* form = "NAME -- COMMAND") {
+  fail(fmt::format("{}; write {}{}", problem, form, kOnAllHosts));
+}
+
+/// Checks for a NAME that is a program that starts another, or a URL. Unrelated jobs would then
+/// share a lock, so that is an error unless the rest of `line` indicates that NAME is intended.
+void check_launcher(Settings& settings, const CommandLine& line) {
   const bool is_url = redis::is_url(*line.name);
   const Launcher launcher = launcher_of(*line.name);
   if (line.rest.empty() || (!is_url && launcher == Launcher::none)) return;
 
-  const std::string text =
-      fmt::format("the lock is named '{}': is {}?", *line.name,
-                  is_url ? "-r missing before it" : "NAME missing before the command");
-  if (is_intended_name(launcher, line)) {
-    settings.warnings.push_back({LogLevel::warning, text});
-  } else {
-    settings.warnings.push_back({LogLevel::error, text + " If not, put -- after NAME"});
-  }
+  const std::string question = is_url ? "is -r missing?" : "is NAME missing?";
+  if (!is_intended_name(launcher, line))
+    reject_as_name(fmt::format("{} '{}' was parsed as NAME", question, *line.name));
+  settings.warnings.push_back(fmt::format("the lock is named '{}': {}", *line.name, question));
+}
+
+/// Whether `name` is a program that `search_path` finds, with or without its directory.
+bool is_in_search_path(const std::string& name, const char* search_path) {
+  const std::string program(file_name_of(name));
+  const bool is_found =
+      program == name || std::ranges::count(program_paths(program, search_path), name) > 0;
+  return is_found && is_program(name, search_path);
+}
+
+/// Rejects a line such as `rclone sync a b`, which would run sync(1). There must be no separator.
+void check_program_as_name(const CommandLine& line, const char* search_path) {
+  const std::string& name = *line.name;
+  if (line.rest.empty()) return;
+
+  // A job is often named after its program. A script that locks itself also passes its own path.
+  const std::string& command = line.rest.front();
+  if (command.find('/') != std::string::npos || command == file_name_of(name)) return;
+  if (name.find('/') != std::string::npos && std::ranges::count(line.rest, name) > 0) return;
+
+  if (is_in_search_path(name, search_path))
+    reject_as_name(fmt::format("is NAME missing? The program '{}' was parsed as NAME", name));
 }
 
 bool has_separator(const CommandLine& line) {
@@ -185,7 +208,7 @@ bool is_schedule(const std::string& text) {
 
 }  // namespace
 
-void check_schedule_quotes(Settings& settings, const CommandLine& line,
+void check_schedule_quotes(const Settings& settings, const CommandLine& line,
                            const std::vector<std::string>& args) {
   const bool is_run = settings.action == config::Action::run;
   const bool has_only_name =
@@ -207,13 +230,35 @@ void check_schedule_quotes(Settings& settings, const CommandLine& line,
   }
   if (longest.empty()) return;
 
-  settings.has_unquoted_schedule = true;
   std::string message = fmt::format(
       "--schedule: the expression ends after '{}'; put all of it in quotes, as in --schedule '{}'",
       *settings.schedule, longest);
-  if (is_run)
-    message += fmt::format(", or put -- after '{}' if that is NAME", line.name.value_or(""));
-  settings.warnings.push_back({LogLevel::error, message});
+  if (is_run) {
+    message += fmt::format(", or put -- after '{}' if that is NAME{}", line.name.value_or(""),
+                           kOnAllHosts);
+  }
+  fail(message);
+}
+
+void check_secrets(const Settings& settings, const CommandLine& line) {
+  const std::string& name = *line.name;
+  if (is_assignment(name) && !has_separator(line)) {
+    reject_as_name(fmt::format("is NAME missing? The assignment '{}=...' was parsed as NAME",
+                               name.substr(0, name.find('='))),
+                   "NAME -- env VARIABLE=VALUE COMMAND");
+  }
+
+  // Masking the secret instead would make the run use another lock or occurrence.
+  const config::LockConfig& lock = settings.lock;
+  const std::pair<const char*, std::string_view> values[] = {
+      {"NAME", name}, {"--prefix", lock.prefix}, {"--once-for", lock.occurrence.id}};
+  for (const auto& [source, value] : values) {
+    if (!has_secret(value)) continue;
+    fail(fmt::format(
+        "{} contains a secret, which every client of the server could read; use a value without "
+        "it, and change the secret if a run has already stored it{}",
+        source, kOnAllHosts));
+  }
 }
 
 void check_operands(Settings& settings, const CommandLine& line, config::GetEnv get_env) {
@@ -221,16 +266,16 @@ void check_operands(Settings& settings, const CommandLine& line, config::GetEnv 
   if (!settings.tree.follows_separator) {
     check_subcommand(settings, line, get_env("PATH"));
     check_misplaced_option(line, get_env("PATH"));
+    check_program_as_name(line, get_env("PATH"));
   }
 
   if (is_relative_path(*line.name, line.rest)) {
     settings.warnings.push_back(
-        {LogLevel::warning,
-         "NAME is a relative path, and another path to the same file is a different lock; use a "
-         "fixed NAME on all hosts"});
+        "NAME is a relative path, and another path to the same file is a different lock; use a "
+        "fixed NAME on all hosts");
   }
 
-  check_name(settings, line);
+  check_launcher(settings, line);
 }
 
 }  // namespace redlock::cli

@@ -1,5 +1,8 @@
 // Builds the Config from the command line, the environment and the configuration file. All input
 // is validated before a server is contacted.
+//
+// A mistake that affects the action is a UsageError, even if the input has a meaning that could be
+// obeyed. Input that may well be intended only adds to Config::warnings.
 #pragma once
 
 #include <memory>
@@ -22,14 +25,15 @@ struct UsageError {
   /// For an error found after the options and NAME of a run were accepted: a Config in which only
   /// the name, the key and `output` are valid, which is enough to update the report files.
   std::shared_ptr<const config::Config> run = {};
-  /// The messages about the input that was accepted before the error. They may explain it.
-  std::vector<config::Config::Warning> warnings = {};
 };
 
 /// Parses and validates the arguments. Options end at NAME; the rest, after one optional `--`, is
 /// COMMAND. The command line overrides the environment, which overrides the configuration file;
-/// overridden values are not validated. Only the first error is returned.
+/// overridden values are not validated, and neither are presets that the action does not use. Only
+/// the first error is returned. `environment` has the format of environ(7), or is nullptr; it is
+/// only searched for unknown variables.
 std::variant<config::Config, Information, UsageError> parse_options(
-    const std::vector<std::string>& args, config::GetEnv get_env);
+    const std::vector<std::string>& args, config::GetEnv get_env,
+    char* const* environment = nullptr);
 
 }  // namespace redlock::cli

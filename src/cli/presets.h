@@ -23,13 +23,14 @@ OptionValues file_values(const std::string& path);
 /// Reads the REDLOCK_RUN_* variables. An empty one counts as unset, except with kAllowEmpty.
 OptionValues environment_values(config::GetEnv get_env);
 
-/// A message for each option with kSafeguard whose variable is empty, unless another source has
-/// supplied a value. `given` has the values from all sources.
-std::vector<config::Config::Warning> empty_variables(const OptionValues& given,
-                                                     config::GetEnv get_env);
+/// Calls fail() if the variable of an option with kSafeguard is empty, unless another source has
+/// supplied a value, or `action` does not use it. `given` has the values from all sources.
+void reject_empty_variables(const OptionValues& given, config::Action action,
+                            config::GetEnv get_env);
 
-/// A message for each unknown REDLOCK_RUN_* variable in the null-terminated `environment`, except
-/// those that a container platform generates.
-std::vector<config::Config::Warning> unknown_variables(char* const* environment);
+/// Calls fail() for an unknown REDLOCK_RUN_* variable that resembles a setting of `action`. Returns
+/// a warning for each other unknown one, except those that a container platform generates.
+/// `environment` is null-terminated, or nullptr.
+std::vector<std::string> check_unknown_variables(char* const* environment, config::Action action);
 
 }  // namespace redlock::cli

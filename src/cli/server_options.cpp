@@ -4,12 +4,14 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <climits>
 #include <cstring>
 #include <map>
 #include <utility>
 #include <vector>
 
 #include "base/files.h"
+#include "base/printable.h"
 #include "base/secrets.h"
 #include "base/text.h"
 #include "cli/settings.h"
@@ -68,9 +70,27 @@ std::optional<std::string> url_for_connection_string(const OptionValue& value) {
   return start + (sentinel ? "HOST:PORT/MASTER" : "HOST:PORT");
 }
 
-/// Returns one value per server URL, splitting presets at whitespace; by default the local server.
-std::vector<OptionValue> split_urls(const std::vector<OptionValue>& values,
-                                    config::GetEnv get_env) {
+/// There is no default server, because each host would lock on its own. The two configuration files
+/// are not merged either, because the password of one would be sent to the server of the other.
+[[noreturn]] void reject_missing_server(const Settings& settings, config::GetEnv get_env) {
+  const config::Sources& sources = settings.sources;
+  const auto shown = [](const std::string& path) { return printable(path, PATH_MAX); };
+
+  std::string text = "no server is named";
+  if (!sources.file.empty()) text += " in " + shown(sources.file);
+  if (!sources.hidden_file.empty())
+    text += ", which is read instead of " + shown(sources.hidden_file);
+  if (get_env("REDLOCK_RUN_REDIS") != nullptr) text += ", and REDLOCK_RUN_REDIS is empty";
+
+  fail(
+      fmt::format("{}; use -r URL, or add 'redis = URL' to {}. If jobs have used 127.0.0.1 so far, "
+                  "correct all hosts between two runs",
+                  text, sources.file.empty() ? "/etc/redlock-run.conf" : "the configuration file"),
+      config::kExitConfig);
+}
+
+/// Returns one value per server URL, splitting presets at whitespace.
+std::vector<OptionValue> split_urls(const std::vector<OptionValue>& values) {
   constexpr std::size_t kMaxServers = 100;
   std::vector<OptionValue> urls;
   for (const OptionValue& value : values) {
@@ -83,7 +103,12 @@ std::vector<OptionValue> split_urls(const std::vector<OptionValue>& values,
       urls.push_back(value);
       continue;
     }
-    for (const std::string_view url : split_words(value.text))
+
+    // Reject an empty value even beside others: with fewer servers, this host has another majority.
+    const std::vector<std::string_view> words = split_words(value.text);
+    if (words.empty())
+      value.reject(fmt::format("the URL is missing; add it, or remove the setting{}", kOnAllHosts));
+    for (const std::string_view url : words)
       urls.push_back({std::string(url), value.origin, value.source});
   }
 
@@ -91,11 +116,7 @@ std::vector<OptionValue> split_urls(const std::vector<OptionValue>& values,
     fail(fmt::format("too many servers: {} (at most {}; 3 or 5 is typical)", urls.size(),
                      kMaxServers));
   }
-
-  if (!urls.empty()) return urls;
-  if (get_env("REDLOCK_RUN_REDIS") != nullptr)
-    reject_empty_servers({"", Origin::environment, "REDLOCK_RUN_REDIS"});
-  return {{"redis://127.0.0.1:6379", Origin::none, "--redis"}};
+  return urls;
 }
 
 /// Returns the variable's `value` without a trailing CR, or nullopt if it is unset or empty.
@@ -183,19 +204,14 @@ redis::Url parse_server(const Settings& settings, const OptionValue& value) {
 
 }  // namespace
 
-void reject_empty_servers(const OptionValue& value) {
-  fail(value.source +
-           " is empty: set it to the server that all hosts share, such as redis://lock-server",
-       value.origin == Origin::file ? config::kExitConfig : config::kExitUsage);
-}
-
 void resolve_servers(Settings& settings, config::GetEnv get_env) {
+  if (settings.urls.empty()) reject_missing_server(settings, get_env);
+
   redis::ServerConfig& servers = settings.servers;
-  servers.is_default = settings.urls.empty();
   servers.password = password_source(settings);
 
   const std::optional<std::string> password = default_password(settings, get_env);
-  for (const OptionValue& value : split_urls(settings.urls, get_env)) {
+  for (const OptionValue& value : split_urls(settings.urls)) {
     redis::Url& url = servers.urls.emplace_back(parse_server(settings, value));
     if (url.user.empty()) url.user = settings.user;
     // If REDLOCK_TOKEN is set, we are in a nested run, whose password variables have been removed.

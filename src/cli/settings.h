@@ -48,9 +48,6 @@ struct Settings : config::Config {
   std::vector<OptionValue> tls_paths;
 };
 
-/// Calls fail() for a `value` that should have named the servers, but is empty.
-[[noreturn]] void reject_empty_servers(const OptionValue& value);
-
 /// Completes `settings.servers`, or calls fail(). Requires `settings.lock.key`. Reads the password
 /// files, so that a wrong path is reported before a server is contacted.
 void resolve_servers(Settings& settings, config::GetEnv get_env);
@@ -65,13 +62,17 @@ void resolve_timing(Settings& settings);
 /// The limits of a run that starts at `now`. The servers and the occurrence must be resolved.
 core::WaitLimits wait_limits(const Settings& settings, WallTimeMs now);
 
-/// Adds to `settings.warnings` if the arguments after the value of --schedule continue its
-/// expression, unless `line` shows that the only such argument is NAME.
-void check_schedule_quotes(Settings& settings, const CommandLine& line,
+/// Calls fail() if the arguments after the value of --schedule continue its expression, unless
+/// `line` shows that the only such argument is NAME.
+void check_schedule_quotes(const Settings& settings, const CommandLine& line,
                            const std::vector<std::string>& args);
 
-/// Checks the operands of a run; `line` must have a NAME. Calls fail() only if COMMAND could not be
-/// executed anyway, and otherwise adds to `settings.warnings`.
+/// Calls fail(), without showing the value, if a run would store a secret in its NAME, prefix or
+/// ID, or if NAME is a variable assignment. `line` must have a NAME.
+void check_secrets(const Settings& settings, const CommandLine& line);
+
+/// Checks the operands of a run; `line` must have a NAME. Calls fail() if that is evidently not
+/// meant as the lock's name, and adds to `settings.warnings` if it may not be.
 void check_operands(Settings& settings, const CommandLine& line, config::GetEnv get_env);
 
 }  // namespace redlock::cli

@@ -71,6 +71,11 @@ bool is_typo(std::string_view a, std::string_view b) {
   return a.size() == 2 && b.size() == 2 && a[0] == b[1] && a[1] == b[0];
 }
 
+bool is_abbreviation(std::string_view key, std::string_view known) {
+  constexpr std::size_t kMinAbbreviation = 3;
+  return key.size() >= kMinAbbreviation && known.starts_with(key);
+}
+
 /// The long options, variables or configuration keys to suggest, depending on `origin`.
 std::vector<std::string> known_names(Origin origin) {
   std::vector<std::string> names;
@@ -86,13 +91,12 @@ std::vector<std::string> known_names(Origin origin) {
 
 /// The only known name that `key` mistypes or, failing that, abbreviates; otherwise empty.
 std::string similar_name(const std::string& key, Origin origin) {
-  constexpr std::size_t kMinAbbreviation = 3;
   std::vector<std::string> mistyped;
   std::vector<std::string> abbreviated;
   for (const std::string& name : known_names(origin)) {
     const std::string known = normalize_key(name);
     if (is_typo(key, known)) mistyped.push_back(name);
-    if (key.size() >= kMinAbbreviation && known.starts_with(key)) abbreviated.push_back(name);
+    if (is_abbreviation(key, known)) abbreviated.push_back(name);
   }
 
   const std::vector<std::string>& found = mistyped.empty() ? abbreviated : mistyped;
@@ -100,6 +104,19 @@ std::string similar_name(const std::string& key, Origin origin) {
 }
 
 }  // namespace
+
+std::vector<const Option*> similar_options(std::string_view key) {
+  const std::string as_option = std::string("--").append(key);
+  std::vector<const Option*> similar;
+  for (const Option& option : all_options()) {
+    if (!option.has_variable()) continue;
+    const std::string known = option.key();
+    if (is_typo(key, known) || is_abbreviation(key, known) ||
+        in_comma_list(as_option, option.names))
+      similar.push_back(&option);
+  }
+  return similar;
+}
 
 std::string_view flock_option_error(std::string_view option) {
   return find_hint(kFlockErrors, option);

@@ -27,9 +27,8 @@ core::WaitLimits scheduled_limits(const Settings& settings, core::WaitLimits lim
   const Duration until_next = to_duration(times.next_due - now);
   limits.lock = std::min(limits.lock, {until_next, Source::next_occurrence});
 
-  // Do not wait if --on-error has a fallback, or for the default server, which may be a mistake.
-  const bool waits = !settings.servers.is_default && lock.on_error == config::OnError::fail;
-  if (waits && !settings.connect_timeout)
+  // Do not wait if --on-error has a fallback.
+  if (lock.on_error == config::OnError::fail && !settings.connect_timeout)
     limits.outage = {until_due + kScheduledOutageLimit, Source::schedule};
 
   // After `useful`, COMMAND could not start any more, or a run for the next occurrence may have.

@@ -38,7 +38,7 @@ enum class Notify { self, child, off };
 enum class OnError {
   fail,
   skip,  ///< exit as if the lock were held
-  run,   ///< run COMMAND without a lock
+  run,   ///< run COMMAND without a lock, unless the ACL denies a key
 };
 
 /// The policy when the lease is lost (--on-lost).
@@ -110,7 +110,7 @@ struct LockConfig {
   /// Minimum hold times, counted from the acquisition. `once_per` applies only after a success.
   Duration min_hold;
   Duration once_per;
-  /// A --min-hold or --once-per that was given, so that a nested run can report it as ineffective.
+  /// A --min-hold or --once-per that was given, which has no effect in a nested run.
   struct HoldOption {
     std::string name;
     /// Whether the option comes from the environment or the configuration file.
@@ -178,7 +178,7 @@ struct Sources {
   std::string file;
   std::string hidden_file;
   /// The option, variable or line of the file that has the first server URL.
-  std::string servers = "default";
+  std::string servers;
 };
 
 struct Config {
@@ -188,15 +188,9 @@ struct Config {
   TreeConfig tree;
   OutputConfig output;
   InspectConfig inspect;
-  /// A message about input that is accepted but suspicious; it is logged before the action.
-  struct Warning {
-    /// `error` if the input is evidently a mistake; `warning` if it may be intended.
-    LogLevel level = LogLevel::warning;
-    std::string text;
-  };
-  std::vector<Warning> warnings;
-  /// NAME is evidently a part of the schedule, whose quotes are missing.
-  bool has_unquoted_schedule = false;
+  /// Messages about input that is suspicious, but may be intended. They are logged as warnings
+  /// before the action; an evident mistake is a usage error instead.
+  std::vector<std::string> warnings;
   Sources sources;
 };
 

@@ -157,13 +157,6 @@ job::ListingResult read_jobs(const config::Config& config, client::BatchClient& 
 
 int show_history(const config::Config& config, client::BatchClient& client, Log& log,
                  const Reminder& reminder) {
-  const std::optional<Duration>& within = config.inspect.within;
-  if (within && *within > store::kHistoryTtl && !within->is_infinite()) {
-    log.warning(
-        "--within exceeds the 90 days for which a history is kept after the last run; a job that "
-        "has not run for longer has no recorded success, and matches no pattern");
-  }
-
   for (;;) {
     HistoryOutput output(config, log);
     const job::ListingResult read = read_jobs(config, client, log, output);

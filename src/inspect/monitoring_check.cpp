@@ -16,6 +16,7 @@
 #include "job/job_state.h"
 #include "report/format.h"
 #include "report/holder_text.h"
+#include "store/history.h"
 
 namespace redlock::inspect {
 namespace {
@@ -86,6 +87,14 @@ void MonitoringCheck::add(const job::Job& job) {
 void MonitoringCheck::add_within(const job::Job& job) {
   const Duration within = *config_.inspect.within;
   const std::string pause = job.pause ? report::pause_text(*job.pause) : "";
+
+  const bool has_expired = job.history.runs.empty() && (job.has_record || job.has_unlisted_token);
+  if (has_expired && within >= store::kHistoryTtl) {
+    const std::string text =
+        "unknown: the history has expired, as it does 90 days after the last run; run the job with "
+        "--schedule, and check it with --overdue";
+    return add_line(job, config::kExitUnavailable, with_semicolons({text, pause}));
+  }
 
   const job::Answer succeeded = job.history.has_succeeded(within);
   if (succeeded == job::Answer::yes) {

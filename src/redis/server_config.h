@@ -14,10 +14,8 @@
 namespace redlock::redis {
 
 struct ServerConfig {
-  /// One URL for each vote in the quorum.
+  /// One URL for each vote in the quorum; never empty.
   std::vector<Url> urls;
-  /// No server was configured, so the lock is on localhost and does not exclude other hosts.
-  bool is_default = false;
   /// Supplies the password for URLs that have none. It may change during a run.
   PasswordSource password;
   SentinelCredentials sentinel;

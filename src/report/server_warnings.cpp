@@ -2,7 +2,6 @@
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
-#include <unistd.h>
 
 #include <algorithm>
 
@@ -28,13 +27,6 @@ std::string server_count_warning(std::size_t servers) {
   return fmt::format(
       "{} servers tolerate the loss of {}, the same as {} servers; use an odd number", servers,
       servers - core::quorum_of(servers), servers - 1);
-}
-
-void warn_about_default_server(Log& log) {
-  log.write(
-      ::isatty(STDERR_FILENO) == 1 ? LogLevel::warning : LogLevel::error,
-      "no server was named, and the default (127.0.0.1:6379) does not exclude other hosts; name "
-      "the lock server with -r URL, REDLOCK_RUN_REDIS, or 'redis = URL' in /etc/redlock-run.conf");
 }
 
 bool ServerWarnings::is_overdue(const core::ServerReport& report, TimePoint now) const {

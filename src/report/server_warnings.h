@@ -7,7 +7,6 @@
 #include <utility>
 #include <vector>
 
-#include "base/log.h"
 #include "base/time.h"
 #include "core/lease.h"
 
@@ -15,10 +14,6 @@ namespace redlock::report {
 
 /// A warning if the number of servers is even; otherwise empty.
 std::string server_count_warning(std::size_t servers);
-
-/// Warns that no server was configured, in which case every host may run the job. Unless stderr is
-/// a terminal, this is logged as an error, so that -q does not hide it.
-void warn_about_default_server(Log& log);
 
 /// Warns of problems that do not prevent a run: duplicate, unavailable or uptime-hiding servers.
 class ServerWarnings {

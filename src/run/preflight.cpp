@@ -47,6 +47,18 @@ bool is_nested(const config::Config& config, const ProcessContext& context) {
   return !query_job(config, context, find_lease).empty();
 }
 
+/// An option on the command line that only the run that holds the lock can apply; empty if there is
+/// none. A preset does not count, because the outer run usually has the same one.
+std::string option_for_outer_run(const config::LockConfig& lock) {
+  if (lock.occurrence.exists())
+    return lock.occurrence.details.schedule.empty() ? "--once-for" : "--schedule";
+
+  for (const config::LockConfig::HoldOption& option : lock.hold_options) {
+    if (!option.is_preset) return "--" + option.name;
+  }
+  return {};
+}
+
 /// The results of resolve_exec_error(). They are text, because it runs in a child process.
 constexpr const char* kProceed = "proceed";
 constexpr const char* kFail = "";
@@ -66,8 +78,7 @@ std::string resolve_exec_error(const config::Config& config, const job::Job& job
   const int error = predict_exec_error(config.tree.command.front());
   if (error == 0) return kProceed;
 
-  // Do not store a job under a mistaken NAME, because it would stay overdue.
-  if (!config.has_unquoted_schedule) record_first_failure(config, job, error, client);
+  record_first_failure(config, job, error, client);
   return kFail;
 }
 
@@ -106,10 +117,12 @@ StepResult preflight(const config::Config& config, ProcessContext& context, Log&
     return {{{core::Ending::not_started}, {config::kExitOsError}}};
   }
 
-  if (config.lock.occurrence.exists() && is_nested(config, context)) {
+  const std::string option = option_for_outer_run(config.lock);
+  if (!option.empty() && is_nested(config, context)) {
     log.error(
-        "--once-for and --schedule cannot be used in a nested run: REDLOCK_TOKEN shows that an "
-        "outer redlock-run holds this lock; pass the option to that run, or use another NAME");
+        option +
+        " cannot be used in a nested run: REDLOCK_TOKEN shows that an outer redlock-run holds "
+        "this lock; move the option to that run, or use another NAME");
     return {{{core::Ending::misconfigured}, {config::kExitUsage}}};
   }
 

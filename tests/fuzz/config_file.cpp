@@ -59,9 +59,10 @@ std::size_t count_assignments(std::string_view text) {
   return count;
 }
 
-/// Parses the command line of a run with this configuration file.
+/// Parses the command line of a run with this configuration file, to which it adds a server.
 void check_run(std::string_view text) {
-  const auto parsed = cli::parse_options({"--config", file_with(text), "job", "--", "true"},
+  const std::string with_server = std::string(text) + "\nredis = redis://lock-server";
+  const auto parsed = cli::parse_options({"--config", file_with(with_server), "job", "--", "true"},
                                          [](const char*) -> const char* { return nullptr; });
   if (const auto* error = std::get_if<cli::UsageError>(&parsed)) {
     RR_ASSERT(error->code == config::kExitUsage || error->code == config::kExitConfig);

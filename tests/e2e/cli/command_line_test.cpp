@@ -3,7 +3,6 @@
 #include <unistd.h>
 
 #include "support/lock_run.h"
-#include "support/requirements.h"
 
 namespace redlock::test {
 namespace {
@@ -171,20 +170,6 @@ TEST_CASE("help and version go to stdout and need neither a server nor a name") 
     CHECK(result.out.find("redlock-run ") == 0);
     CHECK(result.err == "");
   }
-}
-
-/// Runs in a new network namespace, where nothing listens on the default address.
-TEST_CASE("use of the default server is reported, even with -q") {
-  SKIP_UNLESS(can_unshare());
-  const Words isolated = unshare_command({"--net"});
-  const ProcessResult result = redlock({"-q", "job", "true"}).under(isolated).run();
-  CHECK_EXIT(result, exit_with(69));
-  CHECK(result.err.starts_with("redlock-run: job: no server was named"));
-  CHECK(!contains(result.err, "-r redis://127.0.0.1"));
-  const ProcessResult status = redlock({"--status", "job"}).under(isolated).run();
-  CHECK_EXIT(status, exit_with(69));
-  CHECK(contains(status.err, "no server was named"));
-  CHECK(contains(redlock({"--check"}).under(isolated).run().err, "no server was named"));
 }
 
 TEST_CASE("options are read from the environment, and the command line overrides them") {

@@ -23,50 +23,21 @@ TEST_CASE("a misplaced option or action is reported before any key is written") 
   CHECK(server.keys().empty());
 }
 
-TEST_CASE("a period as the ID of --once-for is reported, and the run proceeds") {
-  RedisServer server;
-  const auto errors_of = [&server](const std::string& id) {
-    const ProcessResult result =
-        redlock(server, {"-q", "--once-for", id, "job", "echo", "ran"}).run();
-    CHECK_EXIT(result, exit_with(0));
-    CHECK(result.out == "ran\n");
-    return result.err;
-  };
-
-  for (const std::string id : {"1h", "30m", "0.5h", "1h30m", "7d", "1week", "1d12h30m"}) {
-    const std::string errors = errors_of(id);
-    CHECK(contains(errors, "is an ID and not a period"));
-    CHECK(errors.ends_with("--once-per " + id + "\n"));
-  }
-  for (const char* id :
-       {"1234567d", "000012d", "7d04d9d", "1d0002d", "5s3h", "42", "1.1.1d", "2026w07", "v1h", "d"})
-    CHECK_MESSAGE(errors_of(id) == "", id);
-  CHECK(redlock(server, {"--forget", "job", "--once-for", "1h", "--yes"}).run().err == "");
-}
-
 TEST_CASE("a schedule that includes OnCalendar= is rejected with that cause") {
   for (const char* text : {"OnCalendar=daily", "OnCalendar=*-*-* 02:30", "OnCalendar = Mon 2:30"}) {
-    const ProcessResult result = redlock({"--schedule", text, "job", "true"}).run();
+    const ProcessResult result =
+        redlock({"-r", "unix:///nowhere", "--schedule", text, "job", "true"}).run();
     CHECK_EXIT(result, exit_with(64));
     CHECK(contains(result.err, "omit OnCalendar="));
   }
 }
 
-TEST_CASE("a schedule without quotes is reported first, and no job is stored") {
-  RedisServer server;
-  const ProcessResult result =
-      redlock(server, {"-q", "--schedule", "Mon", "02:30", "nightly", "--", "true"}).run();
-  CHECK_EXIT(result, exit_with(127));
-  CHECK(result.err.starts_with("redlock-run: 02:30: --schedule: the expression ends after 'Mon'"));
-  CHECK(server.keys().empty());
-}
-
 TEST_CASE("an omitted NAME is reported before the error that it causes") {
   RedisServer server;
-  const ProcessResult result = redlock(server, {"sleep", "1"}).run();
+  const ProcessResult result = redlock(server, {"cat", "/no/such/file"}).run();
   CHECK_EXIT(result, exit_with(127));
-  CHECK(result.err.starts_with("redlock-run: sleep: is NAME missing?"));
-  CHECK(!contains(redlock(server, {"sleep", "--", "1"}).run().err, "NAME"));
+  CHECK(result.err.starts_with("redlock-run: cat: is NAME missing?"));
+  CHECK(!contains(redlock(server, {"cat", "--", "/no/such/file"}).run().err, "NAME"));
 }
 
 TEST_CASE("a lock named after an action runs COMMAND with a warning that -q suppresses") {
@@ -92,22 +63,6 @@ TEST_CASE("a relative path as NAME causes a warning and keeps its key") {
     CHECK(result.out == "lock:" + row.first + "\n");
     CHECK(contains(result.err, "NAME is a relative path") == row.second);
   }
-}
-
-TEST_CASE("if a number of months is rejected, the first message explains the unit") {
-  RedisServer server;
-  const ProcessResult result = redlock(server, {"-q", "--ttl", "5M", "job", "true"}).run();
-  CHECK_EXIT(result, exit_with(64));
-  CHECK(result.err.starts_with("redlock-run: --ttl: 5M is 152 days, because M means months"));
-}
-
-TEST_CASE("an offset as the zone of a schedule causes a warning that -q suppresses") {
-  const RedisServer server;
-  const Launch run = redlock(server, {"--schedule", "02:30 UTC+2", "job", "true"});
-  CHECK(contains(run.run().err, "POSIX TZ string, whose sign is reversed"));
-  const ProcessResult quiet = Launch(run).env("REDLOCK_RUN_QUIET", "1").run();
-  CHECK_EXIT(quiet, exit_with(0));
-  CHECK(quiet.err == "");
 }
 
 TEST_CASE("an empty password in a URL is no password") {

@@ -190,22 +190,5 @@ TEST_CASE("a note with a URL and a mail address is stored unchanged") {
   CHECK_MESSAGE(contains(result.out, note), result.out);
 }
 
-TEST_CASE("a password in NAME or in the ID causes a warning, and is stored unchanged") {
-  RedisServer server;
-  const char* const script = R"(echo "$REDLOCK_NAME $REDLOCK_OCCURRENCE" > "$0")";
-  const TempDir dir;
-
-  for (const auto& [id, name] : {std::pair<std::string, std::string>{kUrl, "job"}, {"1", kUrl}}) {
-    const Args job = {"--once-for", id, name, "sh", "-c", script, dir.file("seen")};
-    const ProcessResult first = run_without_leak(redlock(server, job));
-    CHECK_EXIT(first, exit_with(0));
-    CHECK(contains(first.err, "contains a secret"));
-    CHECK(read_file(dir.file("seen")) == name + " " + id + "\n");
-
-    CHECK(contains(run_without_leak(redlock(server, {"--json"}).args(job)).err, "app:***@db"));
-    CHECK(redlock(server, {"-q"}).args(job).run().err == "");
-  }
-}
-
 }  // namespace
 }  // namespace redlock::test::secrets

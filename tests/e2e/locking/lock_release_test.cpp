@@ -110,15 +110,13 @@ TEST_CASE("--min-hold costs no extra request on one server") {
   CHECK(server.script_calls() == 2);
 }
 
-TEST_CASE("a nested run warns that it cannot keep the lock, even with -q") {
+TEST_CASE("a nested run warns that it ignores a cooldown from the environment") {
   RedisServer server;
-  for (const std::string option : {"--once-per", "--min-hold"}) {
-    const ProcessResult result =
-        redlock(server, {"job", binary(), "-r", server.url(), "-q", option, "1d", "job", "true"})
-            .run();
-    CHECK_EXIT(result, exit_with(0));
-    CHECK(contains(result.err, option + " has no effect in a nested run"));
-  }
+  const ProcessResult result = redlock(server, {"job", binary(), "-r", server.url(), "job", "true"})
+                                   .env("REDLOCK_RUN_ONCE_PER", "1d")
+                                   .run();
+  CHECK_EXIT(result, exit_with(0));
+  CHECK(contains(result.err, "--once-per has no effect in a nested run"));
 }
 
 }  // namespace

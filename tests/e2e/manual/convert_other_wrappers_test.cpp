@@ -64,7 +64,7 @@ TEST_CASE("flock equivalents match its status and output for a free, held and re
 
     const std::string number = std::to_string(compared);
     WrapperLockHolder old_holder(sandbox, "flock /run/lock/report", "flock" + number);
-    WrapperLockHolder new_holder(sandbox, "redlock-run report", "redlock" + number);
+    WrapperLockHolder new_holder(sandbox, "redlock-run report --", "redlock" + number);
     Run old_run = before.start();
     Run new_run = now.start();
     const bool blocks = !contains(original, " -n ") && !contains(original, " -w ");

@@ -86,7 +86,7 @@ TEST_CASE("the README's set-up keeps the server's data, and its check prints no 
   // This test takes the place of systemctl.
   Run before = start_server();
   const std::string job = "redlock-run --once-for 1 job -- echo ran";
-  CHECK(sandbox.shell(job).run().out == "ran\n");
+  CHECK(sandbox.shell("REDLOCK_RUN_REDIS=redis://127.0.0.1 " + job).run().out == "ran\n");
   CHECK_EXIT(sandbox.launch({"sh", "-ec", readme_block("requirepass")}).run(), exit_with(0));
   before.run_until([&before] { return contains(before.out(), "rewrite finished successfully"); });
   before.signal(SIGKILL);

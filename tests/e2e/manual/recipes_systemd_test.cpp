@@ -322,7 +322,7 @@ TEST_CASE("systemd timer: the job does not run if the server setting is malforme
     CAPTURE(std::string(setting));
     sandbox.write("/etc/default/redlock-run", std::string(setting) + "\n");
     CHECK(host.shell("systemctl start " + kReportService).run().termination == exit_with(1));
-    CHECK(host.property(kReportService, "ExecMainStatus") == "64");
+    CHECK(host.property(kReportService, "ExecMainStatus") == "78");
   }
   CHECK(sandbox.ran() == "");
 }

@@ -47,7 +47,7 @@ void prepare_miss_and_failure(TranscriptHosts& hosts) {
 /// The guide's freeze began while backup was running, and has skipped a run of sync.
 void prepare_freeze(TranscriptHosts& hosts) {
   hosts.runner.run("web1", "redlock-run --schedule '30 2 * * *' nightly true");
-  hosts.runner.run("web2", "redlock-run --schedule '30,50 2 * * *' sync true");
+  hosts.runner.run("web2", "redlock-run --schedule '30,50 2 * * *' sync -- true");
   hosts.runner.start("web3", "redlock-run backup sleep 600");
   hosts.time.advance_to(VirtualTime::kMinute);
   hosts.runner.run("web1", line_in(guide("Freeze for a deployment", "--pause 30m"), "--pause"));

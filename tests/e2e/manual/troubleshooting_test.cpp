@@ -76,7 +76,7 @@ TEST_CASE("the page explains the messages about an unusable server") {
       {run + "-r redis://lock-1 --history --overdue 15m", "the result is incomplete"},
       {run + "--wait-replicas 1 --node-timeout 0.2 unreplicated true",
        "replicas acknowledged the write"},
-      {run + "--config /dev/null job true", "no server was named"},
+      {run + "--config /dev/null job true", "no server is named"},
       {"redlock-run -q --min-uptime 1d job true", "--min-uptime excludes it"},
       {"admin CONFIG SET maxmemory 1; redlock-run -q job true; admin CONFIG SET maxmemory 0",
        "OOM command not allowed"},

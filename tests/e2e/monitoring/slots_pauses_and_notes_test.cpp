@@ -158,13 +158,12 @@ TEST_CASE("a held slot is found during a migration") {
   client.expect({"--status", "job"}, 75, "1 slot held");
 }
 
-TEST_CASE("--within counts only the successes of the named slot, and warns beyond 90 days") {
+TEST_CASE("--within counts only the successes of the named slot") {
   RedisServer server;
   const Client client{{"-r", server.url()}};
   server.set_px(kJobHistory, "9 1 9 1\n0a1b2c3d.1#1 9 5 success h:1:1\n", kHistoryMs);
   CHECK(client.run({"--history", "job#1", "--within", "90d"}).err.empty());
   client.run({"--history", "job#2", "--within", "1h"}, 1);
-  client.expect({"--history", "job", "--within", "100d"}, 0, "90 days");
 }
 
 TEST_CASE("a user with permissions for a single lock can inspect it") {

@@ -267,8 +267,9 @@ TEST_CASE("a run that ends before it requests the lock updates the result file a
 
 TEST_CASE("a mistyped action and a failed inspection leave the report files alone") {
   const PreflightReports reports;
-  CHECK_EXIT(reports.of(redlock({"status", "job"})).run(), exit_with(127));
-  CHECK_EXIT(reports.of(redlock({"--status", "job", "--schedule", "never"})).run(), exit_with(64));
+  const Launch launch = reports.of(redlock({"-r", "unix:///nowhere"}));
+  CHECK_EXIT(Launch(launch).args({"status", "job"}).run(), exit_with(127));
+  CHECK_EXIT(Launch(launch).args({"--status", "job", "--schedule", "never"}).run(), exit_with(64));
   CHECK(!exists(reports.dir.file("metrics")));
 }
 
@@ -289,25 +290,6 @@ TEST_CASE("-q prints a report file that cannot be written") {
     CHECK_EXIT(result, exit_with(0));
     CHECK(contains(result.err, phrase::kCannotWrite + "/no/such"));
   }
-}
-
-TEST_CASE("-q prints an unknown variable, a missing NAME and an overridden schedule") {
-  RedisServer server;
-  const auto output_of = [](const Launch& launch) {
-    const ProcessResult result = launch.run();
-    CHECK_EXIT(result, exit_with(0));
-    return result.err;
-  };
-  const Launch quiet = redlock(server, {"-q"});
-  for (const auto& args : {std::vector<std::string>{"job", "true"}, {"--pause", "1s", "other"}}) {
-    CHECK(contains(output_of(Launch(quiet).args(args).env("REDLOCK_RUN_PREFX", "a")),
-                   phrase::kDidYouMean + "REDLOCK_RUN_PREFIX?"));
-  }
-  CHECK(contains(output_of(Launch(quiet).args({"--", "nice", "/bin/true"})), "is NAME missing"));
-  CHECK(output_of(Launch(quiet).args({"nice", "--", "/bin/true"})) == "");
-  CHECK(contains(output_of(Launch(quiet).args(
-                     {"--schedule", "@daily", "--schedule", "@hourly", "job", "true"})),
-                 "--schedule '@daily' is ignored"));
 }
 
 TEST_CASE("-q prints a --resume that may have left a pause, but not a routine pause or resume") {

@@ -210,12 +210,12 @@ TEST_CASE("variables cannot break a lock") {
   CHECK(server.exists(kJobKey));
 }
 
-TEST_CASE("an unknown variable causes a warning, and an empty REDLOCK_RUN_REDIS a usage error") {
+TEST_CASE("an unknown variable causes a warning, and a blank REDLOCK_RUN_REDIS a usage error") {
   RedisServer server;
-  const ProcessResult misspelt =
-      redlock(server, {"job", "true"}).env("REDLOCK_RUN_TLL", "5s").run();
-  CHECK_EXIT(misspelt, exit_with(0));
-  CHECK(contains(misspelt.err, "REDLOCK_RUN_TLL: " + phrase::kUnknownVariable));
+  const ProcessResult unknown =
+      redlock(server, {"job", "true"}).env("REDLOCK_RUN_COLOR", "5s").run();
+  CHECK_EXIT(unknown, exit_with(0));
+  CHECK(contains(unknown.err, "REDLOCK_RUN_COLOR: " + phrase::kUnknownVariable));
   const ProcessResult known = redlock(server, {"job", "true"})
                                   .env("REDLOCK_RUN_KILL_AFTER", "1s")
                                   .env("REDLOCK_RUN_PASSWORD", "")
@@ -224,7 +224,7 @@ TEST_CASE("an unknown variable causes a warning, and an empty REDLOCK_RUN_REDIS 
   CHECK(known.err == "");
   const ProcessResult empty = redlock({"job", "true"}).env("REDLOCK_RUN_REDIS", " ").run();
   CHECK_EXIT(empty, exit_with(64));
-  CHECK(contains(empty.err, "REDLOCK_RUN_REDIS is empty"));
+  CHECK(contains(empty.err, "REDLOCK_RUN_REDIS: the URL is missing"));
 }
 
 }  // namespace

@@ -299,7 +299,7 @@ TEST_CASE("a stop of the session does not affect a run that the job has detached
       "while :; do sleep 0.02; done";
   // A shell ignores QUIT for its background processes and their descendants.
   const std::string detach =
-      "setsid -f env --default-signal=QUIT \"$0\" -q --forward=main service sh -c \"$1\"; ";
+      "setsid -f env --default-signal=QUIT \"$0\" -q --forward=main service -- sh -c \"$1\"; ";
   const std::string await = "until [ -e started ]; do sleep 0.02; done; ";
   const std::vector<Args> deployments = {
       {"sh", "-c", detach + await + "sleep 100 &"},

@@ -6,6 +6,7 @@
 #include <variant>
 #include <vector>
 
+#include "base/text.h"
 #include "cli/options.h"
 #include "cli/presets.h"
 #include "support/phrases.h"
@@ -24,9 +25,11 @@ struct Fixture {
   Fixture(const Fixture&) = delete;
   Fixture& operator=(const Fixture&) = delete;
 
+  /// Adds a server to a `text` that mentions none.
   std::variant<config::Config, Information, UsageError> parse(const std::string& text,
                                                               Words args = {}) {
-    dir.write("redlock-run.conf", text);
+    const bool has_server = test::contains(ascii_lower(text), "redis");
+    dir.write("redlock-run.conf", has_server ? text : text + "\n" + kServerLine);
     args.insert(args.end(), {"job", "true"});
     return parse_options(args, fake_getenv);
   }
@@ -148,44 +151,31 @@ TEST_CASE_FIXTURE(Fixture, "an error in the file has status 78 and names the fil
   CHECK(usage_error("status = 1\n").starts_with(path + ":1: unknown configuration key"));
 }
 
-TEST_CASE_FIXTURE(Fixture, "an empty server is reported once, and rejected if no other is named") {
+TEST_CASE_FIXTURE(Fixture, "an empty server is rejected in any spelling, even beside another") {
   const std::string path = dir.file("redlock-run.conf");
   for (const std::string empty : {"", " \t", "\xC2\xA0", "\"\"", "' '", "\"\" # unset"}) {
     CAPTURE(empty);
     const std::string line = "redis =" + empty + "\n";
-    CHECK(usage_error(line).starts_with(path + ":1: redis is empty"));
-    const config::Config run = options("redis = redis://a\n" + line + line);
-    CHECK(run.servers.urls.size() == 1);
-    REQUIRE(run.warnings.size() == 1);
-    CHECK(run.warnings[0].level == LogLevel::error);
-    CHECK(run.warnings[0].text.starts_with(path + ":2: redis is empty"));
-    CHECK(
-        usage_error("export REDLOCK_RUN_REDIS=" + empty).starts_with(path + ":1: redis is empty"));
+    const std::string cause = ": redis: the URL is missing";
+    CHECK(usage_error(line).starts_with(path + ":1" + cause));
+    CHECK(usage_error("redis = redis://a\n" + line).starts_with(path + ":2" + cause));
+    CHECK(usage_error("export REDLOCK_RUN_REDIS=" + empty).starts_with(path + ":1" + cause));
+    CHECK(options(line, {"-r", "redis://a"}).servers.urls.size() == 1);
   }
 }
 
-TEST_CASE_FIXTURE(Fixture, "an empty path is reported once, and rejected if no server is named") {
-  const config::Config run = options("prefix = unread:\n", {"--config", "", "-r", "redis://a"});
-  CHECK(run.lock.key.get() == "lock:job");
-  REQUIRE(run.warnings.size() == 1);
-  CHECK(run.warnings[0].level == LogLevel::error);
-  CHECK(run.warnings[0].text.starts_with("--config: the path is empty"));
-  CHECK(test::contains(std::get<UsageError>(parse("", {"--config", ""})).message,
-                       "the path is empty"));
-  variables["REDLOCK_RUN_CONFIG"] = "\"\"";
-  CHECK(test::contains(std::get<UsageError>(parse("")).message, "the path is empty"));
+TEST_CASE_FIXTURE(Fixture, "a variable is also empty if it has only quotes or a CR") {
+  const auto error_with = [this](const std::string& name, const char* value) {
+    variables = {{"XDG_CONFIG_HOME", dir.path()}, {"REDLOCK_RUN_" + name, value}};
+    return std::get<UsageError>(parse("")).message;
+  };
+  CHECK(test::contains(error_with("CONFIG", "\"\""), "the path is empty"));
+  CHECK(test::contains(error_with("CONFIG", "\r"), "the path is empty"));
+  CHECK(test::contains(error_with("REDIS", "''"), "the URL is missing"));
+  CHECK(test::contains(error_with("PREFIX", "\r"), "REDLOCK_RUN_PREFIX is empty"));
 }
 
-TEST_CASE_FIXTURE(Fixture, "an empty variable is reported if it selects a weaker default") {
-  for (const std::string name :
-       {"ONCE_PER", "MIN_HOLD", "MIN_UPTIME", "WAIT_REPLICAS", "KILL_MARGIN", "CGROUP", "CONFIG"}) {
-    variables = {{"XDG_CONFIG_HOME", dir.path()}, {"REDLOCK_RUN_" + name, ""}};
-    const auto warnings = options("").warnings;
-    REQUIRE(warnings.size() == 1);
-    CHECK(warnings[0].level == LogLevel::error);
-    CHECK(warnings[0].text.starts_with("REDLOCK_RUN_" + name + " is empty"));
-  }
-  // The packaged unit sets the first of these.
+TEST_CASE_FIXTURE(Fixture, "an empty variable is valid if the file has a value, or none matters") {
   variables = {{"XDG_CONFIG_HOME", dir.path()},
                {"REDLOCK_RUN_REDIS", ""},
                {"REDLOCK_RUN_ONCE_PER", ""},
@@ -194,7 +184,7 @@ TEST_CASE_FIXTURE(Fixture, "an empty variable is reported if it selects a weaker
 }
 
 TEST_CASE_FIXTURE(Fixture, "an explicit file must exist and replaces the default file") {
-  const std::string named = dir.write("named", "ttl = 7s\n");
+  const std::string named = dir.write("named", "ttl = 7s\n" + kServerLine);
   CHECK(options("wait = 5\nttl = 9s\n", {"--config", named}).lock.timing.ttl ==
         Duration::seconds(7));
   CHECK(options("wait = 5\n", {"--config", named}).lock.wait == Duration());

@@ -42,8 +42,8 @@ const Words kLinesWithSecret = {
 /// the settings that later messages can show.
 std::string visible_text(const test::TempDir& dir, const std::string& text, bool errors_only) {
   variables = {};
-  const auto result =
-      parse_options({"--config", dir.write("conf", text), "job", "true"}, fake_getenv);
+  const auto result = parse_options(
+      {"--config", dir.write("conf", text + "\n" + kServerLine), "job", "true"}, fake_getenv);
   if (const auto* error = std::get_if<UsageError>(&result)) {
     std::string message = error->message;
     // The name of the directory is random.
@@ -52,7 +52,7 @@ std::string visible_text(const test::TempDir& dir, const std::string& text, bool
   }
   const config::Config& config = std::get<config::Config>(result);
   std::string visible;
-  for (const auto& warning : config.warnings) visible += warning.text;
+  for (const auto& warning : config.warnings) visible += warning;
   if (errors_only) return visible;
   const redis::TlsOptions& tls = config.servers.tls;
   for (const redis::Url& url : config.servers.urls) visible += url.address() + url.user;

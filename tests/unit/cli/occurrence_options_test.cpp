@@ -45,22 +45,19 @@ TEST_CASE("invalid occurrence options are usage errors that name the cause") {
                        "use --schedule on the command line"));
 }
 
-TEST_CASE("a POSIX TZ string in a calendar expression keeps its sign, and causes a warning") {
+TEST_CASE("a POSIX TZ string is valid in CRON_TZ, but not in a calendar expression") {
+  for (const char* schedule : {"02:30 UTC+2", "02:30 GMT+2", "02:30 CET-1CEST,M3.5.0,M10.5.0"}) {
+    const UsageError error = usage_error({"--schedule", schedule, "job", "true"});
+    CHECK_MESSAGE(test::contains(error.message, "POSIX TZ string"), error.message);
+  }
+
   const auto config_of = [](const std::string& schedule) {
     variables = {{"CRON_TZ", "UTC+2"}};
     const Words args{"--schedule", schedule, "job", "true"};
     return std::get<config::Config>(parse_options(args, fake_getenv));
   };
-
-  for (const char* schedule : {"02:30 UTC+2", "02:30 GMT+2", "02:30 CET-1CEST,M3.5.0,M10.5.0"}) {
-    CAPTURE(schedule);
-    const config::Config config = config_of(schedule);
-    REQUIRE(config.warnings.size() == 1);
-    CHECK(config.warnings[0].level == LogLevel::warning);
-    CHECK(test::contains(config.warnings[0].text, "POSIX TZ string"));
-  }
-  CHECK(to_unix(config_of("02:30 UTC+2").lock.occurrence.details.due) % 86'400 == 270 * 60);
-  for (const char* schedule : {"02:30", "02:30 UTC", "02:30 Europe/Berlin", "30 2 * * *"})
+  CHECK(to_unix(config_of("02:30").lock.occurrence.details.due) % 86'400 == 270 * 60);
+  for (const char* schedule : {"02:30 UTC", "02:30 Europe/Berlin", "02:30 Etc/GMT-2", "30 2 * * *"})
     CHECK(config_of(schedule).warnings.empty());
 }
 

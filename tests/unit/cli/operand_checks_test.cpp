@@ -45,7 +45,7 @@ TEST_CASE("every action without its dashes gets a hint and remains a valid NAME"
     const config::Config run = accepted_config({name, "true"});
     CHECK(run.lock.key.get() == "lock:" + name);
     REQUIRE(run.warnings.size() == 1);
-    CHECK(test::contains(run.warnings[0].text, hint));
+    CHECK(test::contains(run.warnings[0], hint));
   }
   check_error_hint({"pause", "2h", "job"}, "--pause DURATION NAME");
   check_error_hint({"help"}, "--help");
@@ -60,27 +60,18 @@ TEST_CASE("an evident run causes no warning, even if NAME is that of an action")
   }
 }
 
-/// Checks that `args` cause exactly one message, with this level and text.
-void check_input_warning(const Words& args, LogLevel level, const std::string& text) {
-  CAPTURE(fmt::format("{}", fmt::join(args, " ")));
-  const config::Config run = accepted_config(args);
-  REQUIRE(run.warnings.size() == 1);
-  CHECK(run.warnings[0].level == level);
-  CHECK(test::contains(run.warnings[0].text, text));
-}
-
-TEST_CASE("a NAME that starts other programs, or is a URL, is reported as an error") {
+TEST_CASE("a NAME that starts other programs, or is a URL, is rejected") {
   for (const char* const name :
        {"sh", "/bin/sh", "nice", "/usr/bin/ionice", "nohup", "chronic", "flock", "setsid",
         "runuser", "python3", "/srv/venv/bin/python3.13", "php8.2", "node"}) {
-    check_input_warning({"--", name, "/srv/a"}, LogLevel::error, "is NAME missing");
-    check_input_warning({name, "/srv/a"}, LogLevel::error, "is NAME missing");
+    check_error_hint({"--", name, "/srv/a"}, "is NAME missing");
+    check_error_hint({name, "/srv/a"}, "is NAME missing");
   }
   for (const Words& args : {Words{"bash", "-c", "a"}, Words{"--", "python3", "-c", "a"},
                             Words{"--", "php", "a.php"}, Words{"nice", "true"}}) {
-    check_input_warning(args, LogLevel::error, "is NAME missing");
+    check_error_hint(args, "is NAME missing");
   }
-  check_input_warning({"redis://prod", "true"}, LogLevel::error, "is -r missing");
+  check_error_hint({"redis://prod", "true"}, "is -r missing");
 }
 
 TEST_CASE("such a NAME is only a warning if the other operands indicate that it is intended") {
@@ -88,25 +79,25 @@ TEST_CASE("such a NAME is only a warning if the other operands indicate that it 
                             Words{"--", "php", "--", "/srv/x.php"}, Words{"php", "-c", "a"},
                             Words{"php", "/usr/bin/php", "x.php"}, Words{"node", "npm", "test"},
                             Words{"sh", "--command", "a"}, Words{"redis://prod", "--", "true"}}) {
-    check_input_warning(args, LogLevel::warning, "the lock is named");
+    CAPTURE(fmt::format("{}", fmt::join(args, " ")));
+    const config::Config run = accepted_config(args, {{"PATH", "/nonexistent"}});
+    REQUIRE(run.warnings.size() == 1);
+    CHECK(test::contains(run.warnings[0], "the lock is named"));
   }
   for (const char* const name : {"nightly", "shell", "node2", "3.1", "team/php", "/var/lock/php"}) {
     CHECK(accepted_config({"--", name, "/srv/a"}).warnings.empty());
   }
 }
 
-TEST_CASE("an overridden schedule or ID is reported as an error, unless it is the same") {
-  const Words ids = {"--once-for", "a", "--once-for", "b", "--once-for=b", "job", "true"};
-  check_input_warning(ids, LogLevel::error, "--once-for 'a' is ignored");
-  CHECK(accepted_config(ids).lock.occurrence.id == "b");
-  check_input_warning({"--schedule", "0 12 * * *", "--schedule", "30 17 * * *", "job", "true"},
-                      LogLevel::error, "--schedule '0 12 * * *' is ignored");
+TEST_CASE("a repeated schedule or ID is rejected unless all its values are the same") {
+  check_error_hint({"--once-for", "a", "--once-for", "b", "--once-for=b", "job", "true"},
+                   "--once-for: the option is repeated");
   for (const char* const option : {"--schedule", "--once-for"}) {
     CHECK(accepted_config({option, "@daily", option, "@daily", "job", "true"}).warnings.empty());
   }
 }
 
-TEST_CASE("a calendar expression without quotes is reported as an error, and keeps its meaning") {
+TEST_CASE("a calendar expression without quotes is rejected") {
   const std::pair<Words, std::string> rows[] = {
       {{"--schedule", "Mon", "02:30", "job", "--", "true"}, "Mon 02:30"},
       {{"--schedule=Mon..Fri", "02:30", "UTC", "job", "true"}, "Mon..Fri 02:30 UTC"},
@@ -114,12 +105,11 @@ TEST_CASE("a calendar expression without quotes is reported as an error, and kee
       {{"--schedule", "Mon 02:30", "Europe/Berlin", "job", "true"}, "Mon 02:30 Europe/Berlin"},
       {{"--schedule", "1-5", "*", "*", "*", "*", "job", "true"}, "1-5 * * * *"}};
   for (const auto& [args, expression] : rows)
-    check_input_warning(args, LogLevel::error, "in quotes, as in --schedule '" + expression + "'");
-  CHECK(accepted_config(rows[0].first).lock.name.get() == "02:30");
+    check_error_hint(args, "in quotes, as in --schedule '" + expression + "'");
   for (const Words& args : {Words{"--forget", "job", "--schedule", "Mon", "02:30"},
                             Words{"--check", "--schedule", "Mon", "02:30"},
                             Words{"--schedule", "Mon", "02:30", "-q", "job", "true"}}) {
-    CHECK(test::contains(usage_error(args).warnings.at(0).text, "'Mon 02:30'"));
+    check_error_hint(args, "'Mon 02:30'");
   }
   for (const Words& args : {Words{"--schedule", "Mon", "02:30", "--", "true"},
                             Words{"--schedule", "daily", "UTC", "-c", "true"},
@@ -136,21 +126,21 @@ TEST_CASE("a cron expression without quotes is rejected, also if the shell has e
                      "all five fields in quotes");
 }
 
-TEST_CASE("the unit M means months, and is reported as an error unless that is plausible") {
+TEST_CASE("the unit M means months, and is rejected unless that is plausible") {
   const auto check_of = [](const char* option, const char* value) {
-    return Words{"--history", option, value};
+    return Words{"--history", "job", option, value};
   };
-  check_input_warning(check_of("--overdue", "15M"), LogLevel::error,
-                      "--overdue: 15M is 456 days, because M means months; write 15m for minutes, "
-                      "or 15months for months");
-  CHECK(accepted_config(check_of("--overdue", "15M")).inspect.overdue ==
-        accepted_config(check_of("--overdue", "15months")).inspect.overdue);
+  check_error_hint(check_of("--overdue", "15M"),
+                   "--overdue: 15M is 456 days, because M means months; write 15m for minutes, "
+                   "or 15months for months");
+  CHECK(accepted_config(check_of("--within", "2M")).inspect.within ==
+        accepted_config(check_of("--within", "2months")).inspect.within);
   for (const Words& args :
        {check_of("--overdue", "1M"), check_of("--within", "5M"), Words{"--pause", "2M", "job"},
         Words{"-w", "1M", "job", "true"}, Words{"--max-run", "1h30M", "job", "true"},
         Words{"--connect-timeout", "2M", "job", "true"},
         Words{"--schedule", "@daily", "--max-delay", "10M", "job", "true"}}) {
-    check_input_warning(args, LogLevel::error, "M means months");
+    check_error_hint(args, "M means months");
   }
   for (const Words& args :
        {check_of("--overdue", "15m"), check_of("--overdue", "15months"), check_of("--within", "4M"),
@@ -160,24 +150,33 @@ TEST_CASE("the unit M means months, and is reported as an error unless that is p
   }
 }
 
-TEST_CASE("an unknown variable is an error, unless a container platform or image may have set it") {
-  const auto messages_for = [](const char* rest) {
-    std::string entry = std::string(kVariablePrefix) + rest;
-    char* const environment[] = {entry.data(), nullptr};
-    return unknown_variables(environment);
-  };
-  for (const char* const rest : {"PREFX=a", "PORT=6379", "HOST=db", "REDIS_PORT=6379"}) {
-    CHECK_MESSAGE(messages_for(rest).at(0).level == LogLevel::error, rest);
+/// The result of a run with the variable REDLOCK_RUN_`rest`, as far as it counts as unknown:
+/// "error", "warning" or "".
+std::string effect_of_variable(const std::string& rest) {
+  std::string entry = std::string(kVariablePrefix) + rest;
+  char* const environment[] = {entry.data(), nullptr};
+  variables = {};
+  const auto result = parse_options({"job", "true"}, fake_getenv, environment);
+  if (std::holds_alternative<UsageError>(result)) return "error";
+  return std::get<config::Config>(result).warnings.empty() ? "" : "warning";
+}
+
+TEST_CASE("an unknown variable is an error if it resembles a setting") {
+  for (const char* const rest :
+       {"PREFX=a", "prefix=a", "MAXRUN=1h", "MAX_DELY=1m", "SCHEDUL=daily", "ONCE=1h", "CONF=/a",
+        "TIMEOUT=5", "PASWORD=a", "PORT=6379", "HOST=db", "REDIS_PORT=6379", "URL=redis://a"}) {
+    CHECK_MESSAGE(effect_of_variable(rest) == "error", std::string(rest));
   }
-  for (const char* const rest : {"PREFX=", "VERSION=1.0.0"}) {
-    CHECK_MESSAGE(messages_for(rest).at(0).level == LogLevel::warning, rest);
+  for (const char* const rest : {"PREFX=", "VERSION=1.0.0", "VER=1", "SHA256=5f3a", "GPG_KEY=A1",
+                                 "HOME=/opt", "BIN=/opt/bin", "URL=https://a/b.tar.gz", "=1"}) {
+    CHECK_MESSAGE(effect_of_variable(rest) == "warning", std::string(rest));
   }
   for (const char* const rest :
        {"SERVICE_HOST=10.0.0.1", "SERVICE_PORT=80", "SERVICE_PORT_HTTP=80",
         "PORT=tcp://10.0.0.1:80", "PORT_80_TCP=tcp://10.0.0.1:80", "PORT_80_TCP_PORT=80",
         "PORT_80_TCP_ADDR=10.0.0.1", "PORT_53_UDP_PROTO=udp", "REDIS_SERVICE_HOST=10.0.0.1",
         "REDIS_PORT=tcp://10.0.0.1:6379"}) {
-    CHECK_MESSAGE(messages_for(rest).empty(), rest);
+    CHECK_MESSAGE(effect_of_variable(rest).empty(), std::string(rest));
   }
 }
 
@@ -271,10 +270,7 @@ TEST_CASE("the variable of an option that belongs on the command line is a usage
       CHECK(error.message.starts_with(variable + ": not supported as a variable; unset it"));
     }
 
-    // The error is the only message, and an empty variable counts as unset.
-    std::string entry = variable + "=1";
-    char* const environment[] = {entry.data(), nullptr};
-    CHECK(unknown_variables(environment).empty());
+    CHECK(effect_of_variable(name + "=1").empty());
     CHECK(accepted_config({"job", "true"}, {{variable, ""}}).action == config::Action::run);
   }
 }

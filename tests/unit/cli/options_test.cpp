@@ -51,10 +51,6 @@ TEST_CASE("without options everything has its documented default") {
   CHECK(options.lock.name.get() == "job");
   CHECK(options.lock.key.get() == "lock:job");
   REQUIRE(options.servers.urls.size() == 1);
-  CHECK(options.servers.urls[0].display() == "127.0.0.1:6379");
-  CHECK(options.servers.is_default);
-  CHECK(!set({"-r", "redis://127.0.0.1"}).servers.is_default);
-  CHECK(!set({}, {{"REDLOCK_RUN_REDIS", "redis://h"}}).servers.is_default);
   CHECK(options.servers.urls[0].user.empty());
   CHECK(!options.servers.urls[0].password);
   CHECK(options.lock.timing.ttl == Duration::seconds(30));
@@ -120,7 +116,6 @@ TEST_CASE("option values are read from the environment") {
   CHECK(options.lock.timing.kill_after == Duration::seconds(2));
   CHECK(options.tree.kill_after_given);
   CHECK(options.lock.timing.kill_margin == Duration::seconds(3));
-  CHECK(set({}, {{"REDLOCK_RUN_PREFIX", ""}}).lock.key.get() == "job");
 }
 
 TEST_CASE("several servers can be given with repeated options or in one variable") {
@@ -250,7 +245,7 @@ TEST_CASE("NAME is any text of 1 to 1024 bytes") {
     CHECK(options.lock.key.get() == "lock:" + name);
   }
   CHECK(parse_valid({"--", "-n", "true"}).lock.name.get() == "-n");
-  CHECK(parse_valid({"redis://prod", "true"}).lock.name.get() == "redis://prod");
+  CHECK(parse_valid({"redis://prod", "--", "true"}).lock.name.get() == "redis://prod");
   CHECK(usage_error({"", "true"}).code == 64);
   CHECK(contains(usage_error({"", "true"}).message, "NAME"));
   CHECK(usage_error({std::string(1025, 'x'), "true"}).code == 64);
@@ -284,8 +279,8 @@ TEST_CASE("-c runs its argument with $SHELL, or with /bin/sh by default") {
   // Typical for service accounts.
   CHECK(parse_valid({"job", "-c", "x"}, {{"SHELL", "/usr/sbin/nologin"}}).tree.command ==
         Words{"/bin/sh", "-c", "x"});
-  CHECK(parse_valid({"job", "-c", ""}).tree.command == Words{"/bin/sh", "-c", ""});
-  for (const Words& args : {Words{"job", "-c"}, Words{"job", "-c", "a", "b"}}) {
+  for (const Words& args :
+       {Words{"job", "-c"}, Words{"job", "-c", ""}, Words{"job", "-c", "a", "b"}}) {
     CHECK(usage_error(args).code == 64);
     CHECK(contains(usage_error(args).message, "-c"));
   }

@@ -59,7 +59,7 @@ TEST_CASE("--ttl auto changes no other duration") {
 
 TEST_CASE("auto is accepted from every source, and overridden like a duration") {
   const test::TempDir directory;
-  directory.write("redlock-run.conf", "ttl = auto\n");
+  directory.write("redlock-run.conf", "ttl = auto\n" + kServerLine);
   const Variables file{{"XDG_CONFIG_HOME", directory.path()}};
   CHECK(ttl_seconds({"--schedule", "@daily"}, file) == 300);
   CHECK(ttl_seconds({"--schedule", "@daily"}, {{"REDLOCK_RUN_TTL", "auto"}}) == 300);

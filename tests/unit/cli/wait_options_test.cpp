@@ -36,7 +36,6 @@ struct CommandLine {
   Limit connect_timeout = {};
   Limit max_delay = {};
   OnError on_error = OnError::fail;
-  bool has_default_server = false;
 
   core::WaitLimits limits() const {
     variables = {{"CRON_TZ", "UTC"}};
@@ -46,7 +45,6 @@ struct CommandLine {
     settings.connect_timeout = connect_timeout;
     settings.max_delay = max_delay;
     settings.lock.on_error = on_error;
-    settings.servers.is_default = has_default_server;
     const std::int64_t now_ms = 86'400'000 + delay.ms();
     resolve_occurrence(settings, fake_getenv, whole_seconds(from_unix_ms(now_ms)));
     return wait_limits(settings, from_unix_ms(now_ms));
@@ -112,8 +110,7 @@ TEST_CASE("a late run does not attribute its limit to a longer --connect-timeout
 }
 
 TEST_CASE("other runs wait for their servers only with an explicit --connect-timeout") {
-  for (CommandLine line : {CommandLine{.has_default_server = true},
-                           {.on_error = OnError::skip},
+  for (CommandLine line : {CommandLine{.on_error = OnError::skip},
                            {.on_error = OnError::run},
                            {.schedule = std::nullopt}}) {
     CHECK(line.limits().outage.is_none());

@@ -39,6 +39,44 @@ inline std::vector<Intended> intended_differences() {
                     {"--overdue", "1h"},
                     {"--overdue", "15m", Form::variable}}}}}},
 
+      {"a variable that nearly names an option is a usage error",
+       [](Comparison& c) {
+         if (c.step.has_variable({"--timeout", "--tll"}) && c.now.status == exit_with(64) &&
+             c.reports(phrase::kUnknownVariable))
+           c.allow_anything();
+       },
+       {.steps = {{{{"--tll", "1m", Form::variable}}, "job", {"./job"}}}}},
+
+      {"an empty variable that can weaken the lock is a usage error",
+       [](Comparison& c) {
+         const bool may_be_empty = c.step.has_variable(
+             {"--prefix", "--once-per", "--min-hold", "--kill-margin", "--wait-replicas"});
+         if (may_be_empty && c.now.status == exit_with(64) && c.reports(" is empty, "))
+           c.allow_anything();
+       },
+       {.steps = {{{{"--prefix", "", Form::variable}}, "job", {"./job"}}}}},
+
+      {"the administration options ignore a mistake in a preset that only runs use",
+       [](Comparison& c) {
+         if (c.step.is_run() || c.step.has("--check")) return;
+         if (c.step.has_variable({"--timeout"})) c.allow_removed_error(phrase::kUnknownVariable);
+         if (any_contains(c.old.errors, "REDLOCK_RUN_CONFLICT_EXIT_CODE: invalid") ||
+             any_contains(c.old.errors, ": conflict-exit-code: invalid"))
+           c.allow_anything();
+       },
+       {.steps = {{{{"--status"}, {"--conflict-exit-code", "x", Form::file}}, "job"}}}},
+
+      {"--within does not judge a job whose history may have expired",
+       [](Comparison& c) {
+         const bool is_refused = c.now.status == exit_with(64) && c.reports("less than 90 days");
+         const bool is_unknown = c.now.status == exit_with(69) && c.old.status == exit_with(1) &&
+                                 c.scenario.job(c.step.name) != nullptr;
+         if (c.step.has_value("--within", {"365d"}) && (is_refused || is_unknown))
+           c.allow_anything();
+       },
+       {.jobs = {{"job", Past::succeeded, 100}},
+        .steps = {{{{"--history"}, {"--within", "365d"}}, "job"}}}},
+
       {"a paused job that has never run is an ordinary match of the pattern that is its name",
        [](Comparison& c) {
          const Job* job = c.scenario.job(c.step.name);
