@@ -136,6 +136,31 @@ std::optional<std::string_view> match_password_value(std::string_view text) {
   return word.substr(0, std::max(quoted_size, word.find_last_not_of("':;,") + 1));
 }
 
+/// The letters, digits, dashes and underscores at the start of `text`.
+std::string_view leading_word(std::string_view text) {
+  const auto is_part = [](char c) { return is_letter(c) || is_digit(c) || c == '-' || c == '_'; };
+  return {text.begin(), std::ranges::find_if_not(text, is_part)};
+}
+
+/// Matches an access token in a URL: "://TOKEN@", if that is too long for a user name, or a query
+/// parameter such as "?token=" or "&access_token=".
+std::optional<std::string_view> match_url_token(std::string_view text) {
+  constexpr std::size_t kMinTokenSize = 32;
+  if (text.starts_with(kSchemeEnd)) {
+    text.remove_prefix(kSchemeEnd.size());
+    const std::string_view user = leading_word(text);
+    if (user.size() < kMinTokenSize || !text.substr(user.size()).starts_with('@'))
+      return std::nullopt;
+    return user;
+  }
+
+  if (text.front() != '?' && text.front() != '&') return std::nullopt;
+  const std::string_view name = leading_word(text.substr(1));
+  text.remove_prefix(1 + name.size());
+  if (!ascii_lower(name).ends_with("token") || !text.starts_with('=')) return std::nullopt;
+  return text.substr(1, text.find_first_of("&' \t\n") - 1);
+}
+
 /// Matches a PEM block, which may be truncated.
 std::optional<std::string_view> match_pem_block(std::string_view text) {
   constexpr std::string_view kDashes = "-----";
@@ -168,6 +193,7 @@ std::vector<std::string_view> find_secrets(std::string_view text) {
     std::optional<std::string_view> secret = match_user_info(rest, last_at);
     if (secret && ends_after_host(rest, *secret)) return std::nullopt;
     if (!secret) secret = match_password_value(rest);
+    if (!secret) secret = match_url_token(rest);
     if (!secret) secret = match_pem_block(rest);
 
     if (secret == "" || secret == "PASSWORD") return std::nullopt;

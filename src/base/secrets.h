@@ -16,8 +16,9 @@ namespace redlock {
 /// query or a connection string. A view may be empty.
 std::vector<std::string_view> find_url_passwords(std::string_view text);
 
-/// Returns `text` with `***` in place of each password in a URL, each value of `password=`, and
-/// each PEM block. TEXT in `redis://TEXT@host` is masked too, because it may be a password.
+/// Returns `text` with `***` in place of each password or access token in a URL, each value of
+/// `password=`, and each PEM block. TEXT in `redis://TEXT@host` is masked too, because it may be a
+/// password.
 /// The placeholders in `:PASSWORD@` and `://USER@` are kept, because messages use them in examples.
 /// So is a port that the next field of a list follows, as in `http://host:80,ref=a/b,by=ann@host`.
 std::string mask_secrets(std::string_view text);

@@ -81,6 +81,19 @@ TEST_CASE("no part of a generated password remains in a masked Redis URL") {
   }
 }
 
+TEST_CASE("an access token in a URL is a secret, but a user name is not") {
+  const std::string token = "ghp_" + std::string(36, 'Z');
+  CHECK(mask_secrets("https://" + token + "@host/a.git") == "https://***@host/a.git");
+  CHECK(mask_secrets("'https://host/a?token=Z9'") == "'https://host/a?token=***'");
+  CHECK(mask_secrets("https://host/a?ref=b&Private_Token=Z9&c=d") ==
+        "https://host/a?ref=b&Private_Token=***&c=d");
+
+  for (const std::string& text :
+       {std::string("https://deploy-bot@host/a.git"), "https://" + token + ".example.com/@a",
+        std::string("https://host/a?tokens=5"), std::string("token=5"), std::string("a?token=")})
+    CHECK_MESSAGE(!has_secret(text), text);
+}
+
 TEST_CASE("mask_secrets keeps text without a secret") {
   for (const char* text :
        {"", "ssh://git@host", "unix://app@/run/redis", "redis+unix://app@/run/redis",
@@ -113,7 +126,7 @@ TEST_CASE("a long text of repeated delimiters is not searched again from each of
   // With quadratic time, each of these would take hours.
   for (const char* part :
        {"://", "://:", "://a:b/", "://h:80,k=/@", "://a/@", "://:@sha256:", "?password=&",
-        "password=;", "-----END", "redis://", "redis://a@", "redis://a/"}) {
+        "password=;", "?a", "&token=&", "-----END", "redis://", "redis://a@", "redis://a/"}) {
     std::string text;
     while (text.size() < 2'000'000) text += part;
     text += " redis://:secret@host";
