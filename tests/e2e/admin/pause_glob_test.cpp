@@ -50,7 +50,7 @@ class GlobFleet {
     return json({"--status", name}, 75).at("pause");
   }
   bool starts(const std::string& name) const {
-    return redlock(servers_).args({name, "true"}).run().termination == exit_with(0);
+    return redlock(servers_).args({name, "--", "true"}).run().termination == exit_with(0);
   }
 
  private:

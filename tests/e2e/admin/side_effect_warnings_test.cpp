@@ -196,25 +196,26 @@ TEST_CASE("a missed time stays in the history after any pause") {
 TEST_CASE(
     "a run that a pause refuses says why if its caller depends on it, but not on a schedule") {
   Fleet fleet(one_or_three());
-  fleet.run_silently({"--once-for", "v1", "migrate", "true"});
+  fleet.run_silently({"--once-for", "v1", "migrate", "--", "true"});
   fleet.run_silently({"--pause", "30m", "*", "--note", "deployment"}, kBob);
   for (const Args& options :
        {Args{"--once-for", "v2", "-w", "100ms"}, Args{"--once-for", "v2"}, Args{"-w", "100ms"}}) {
     Args args = options;
-    args.insert(args.end(), {"migrate", "true"});
+    args.insert(args.end(), {"migrate", "--", "true"});
     const ProcessResult refused = fleet.run(args);
     CHECK_EXIT(refused, exit_with(75));
     CHECK(contains(refused.err, phrase::kPausedBy + "bob on db1 until "));
     CHECK(refused.err.ends_with("; note: deployment\n"));
     CHECK(lines_of(refused.err).size() == 1);
   }
-  fleet.run_silently({"--once-for", "v1", "-w", "100ms", "migrate", "false"});
-  fleet.run_silently({"--once-for", "v2", "-w", "100ms", "-E", "0", "migrate", "false"});
-  fleet.run_silently({"migrate", "true"}, kAlice, 75);
-  fleet.run_silently({"--schedule", kDaily, "migrate", "true"}, kAlice, 75);
-  fleet.run_silently({"--schedule", kDaily, "-w", "100ms", "migrate", "true"}, kAlice, 75);
-  fleet.run_silently({"--schedule", kDaily, "--max-delay", "10m", "-w", "100ms", "migrate", "true"},
-                     kAlice, 75);
+  fleet.run_silently({"--once-for", "v1", "-w", "100ms", "migrate", "--", "false"});
+  fleet.run_silently({"--once-for", "v2", "-w", "100ms", "-E", "0", "migrate", "--", "false"});
+  fleet.run_silently({"migrate", "--", "true"}, kAlice, 75);
+  fleet.run_silently({"--schedule", kDaily, "migrate", "--", "true"}, kAlice, 75);
+  fleet.run_silently({"--schedule", kDaily, "-w", "100ms", "migrate", "--", "true"}, kAlice, 75);
+  fleet.run_silently(
+      {"--schedule", kDaily, "--max-delay", "10m", "-w", "100ms", "migrate", "--", "true"}, kAlice,
+      75);
 }
 
 TEST_CASE("--pause says whose pause it shortens or replaces") {

@@ -91,7 +91,7 @@ TEST_CASE("without a prefix, only the first of NAME and {NAME} can have occurren
   for (const auto& [first, second] : {std::pair("q", "{q}"), {"{q}", "q"}}) {
     const Quorum quorum(first[0] == 'q' ? 1 : 3);
     const auto run = [&quorum](const std::string& name, const char* id) {
-      return redlock(quorum, {"--prefix=", "--once-for", id, name, "echo", "ran"}).run();
+      return redlock(quorum, {"--prefix=", "--once-for", id, name, "--", "echo", "ran"}).run();
     };
     CHECK(run(first, "1").out == "ran\n");
     const ProcessResult refused = run(second, "1");

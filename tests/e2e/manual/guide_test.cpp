@@ -168,7 +168,7 @@ TEST_CASE("guide: a freeze lists the running job, and only a job with -w runs af
   sandbox.install_stub("/srv/report");
   const FreezeSteps freeze;
   run_procedure(sandbox, "redlock-run lost true; redlock-run delayed true");
-  run_procedure(sandbox, "redlock-run --once-for 4.1 migrate true");
+  run_procedure(sandbox, "redlock-run --once-for 4.1 migrate -- true");
   Run running = start_nightly(sandbox);
   const ProcessResult pause = sandbox.shell(freeze.pause).run();
   CHECK_EXIT(pause, exit_with(0));
@@ -226,13 +226,13 @@ TEST_CASE("guide: repeating the commands of a freeze extends it") {
   SKIP_UNLESS(is_privileged());
   TranscriptHosts hosts;
   const FreezeSteps freeze;
-  hosts.runner.run("web1", "redlock-run nightly true && redlock-run migrate true");
+  hosts.runner.run("web1", "redlock-run nightly true && redlock-run migrate -- true");
   hosts.runner.run("web1", freeze.pause);
   hosts.time.advance_to(25 * VirtualTime::kMinute);
   hosts.runner.run("web1", freeze.pause);
   hosts.time.advance_to(50 * VirtualTime::kMinute);
   hosts.runner.run("web2", "redlock-run nightly true", 75);
-  hosts.runner.run("web2", "redlock-run migrate true");
+  hosts.runner.run("web2", "redlock-run migrate -- true");
   hosts.time.advance_to(56 * VirtualTime::kMinute);
   hosts.runner.run("web2", "redlock-run nightly true");
 }
@@ -248,7 +248,7 @@ TEST_CASE("guide: a freeze does not block the deployment's own migration") {
 
   const FreezeSteps freeze;
   run_procedure(sandbox, line_in(freeze.pause, "--pause 30m"));
-  CHECK_EXIT(sandbox.shell("redlock-run migrate true").run(), exit_with(75));
+  CHECK_EXIT(sandbox.shell("redlock-run migrate -- true").run(), exit_with(75));
   run_procedure(sandbox, line_in(freeze.pause, "--resume migrate"));
   CHECK_EXIT(deployment.env("VERSION", "4.2").run(), exit_with(0));
   CHECK(sandbox.ran() == "migrate 4.1\nmigrate 4.2\n");

@@ -202,7 +202,7 @@ TEST_CASE("monitoring: the alert fires for a selected job whose history was evic
   MonitoringHost host;
   host.selected_job = "dump";
   RedisServer& server = host.sandbox.server();
-  CHECK_EXIT(host.shell(run_due_earlier() + "dump true").run(), exit_with(0));
+  CHECK_EXIT(host.shell(run_due_earlier() + "dump -- true").run(), exit_with(0));
   const std::string history = "{lock:dump}:history{}:fence";
   const std::string record = "{lock:dump}:once{lock:dump}:fence";
   REQUIRE(server.exists(history));
@@ -224,7 +224,7 @@ TEST_CASE("monitoring: a failed or incomplete export raises an alert and clears 
   host.check_alerts({kExportAlert});
 
   host.selected_job = "dump";
-  CHECK_EXIT(host.shell("redlock-run dump false").run(), exit_with(1));
+  CHECK_EXIT(host.shell("redlock-run dump -- false").run(), exit_with(1));
   const std::string complete = host.export_metrics();
   // The only reachable server has no record of the job.
   const RedisServer empty(host.sandbox.server_at("127.0.0.2"));
@@ -260,7 +260,7 @@ TEST_CASE("monitoring: --pause does not clear JobWithoutSuccess, and --forget re
   SKIP_UNLESS(has_program("promtool", "prometheus"));
   MonitoringHost host;
   host.selected_job = "dump";
-  CHECK_EXIT(host.shell("redlock-run dump false").run(), exit_with(1));
+  CHECK_EXIT(host.shell("redlock-run dump -- false").run(), exit_with(1));
   CHECK_EXIT(host.shell("redlock-run --pause 1h dump && redlock-run --pause 1h new").run(),
              exit_with(0));
   host.export_metrics();

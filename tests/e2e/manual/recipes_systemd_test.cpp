@@ -265,8 +265,8 @@ TEST_CASE("Type=notify: the unit succeeds if its occurrence is done, and fails i
   sandbox.write("/etc/systemd/system/migrate@.service",
                 "[Service]\nType=notify\nRemainAfterExit=yes\n"
                 "ExecStart=redlock-run --once-for %i --attempts 1 migrate /srv/migrate\n");
-  CHECK_EXIT(sandbox.shell("redlock-run --once-for v1 migrate true").run(), exit_with(0));
-  CHECK_EXIT(sandbox.shell("redlock-run --once-for v2 migrate false").run(), exit_with(1));
+  CHECK_EXIT(sandbox.shell("redlock-run --once-for v1 migrate -- true").run(), exit_with(0));
+  CHECK_EXIT(sandbox.shell("redlock-run --once-for v2 migrate -- false").run(), exit_with(1));
   const SystemdHost host(sandbox);
   host.systemctl("start migrate@v1");
   host.wait_for("migrate@v1", "SubState", "exited");

@@ -169,7 +169,7 @@ TEST_CASE("the export of a GLOB or NAME has it as a label of every series") {
 
 TEST_CASE("an export replaces only the series of its own glob") {
   const ExportingHost host;
-  for (const char* name : {"db", "plan", R"(x\",glob=)"}) host.run({name, "true"});
+  for (const char* name : {"db", "plan", R"(x\",glob=)"}) host.run({name, "--", "true"});
   for (const char* glob : {"db*", "*", "pl*"}) host.export_metrics({glob});
   host.run({"--forget", "--yes", "db"});
   host.run({"--pause", "1h", "*"});

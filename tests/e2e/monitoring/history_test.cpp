@@ -264,7 +264,7 @@ TEST_CASE("retaking a lost key does not change the recorded start time") {
 TEST_CASE("--history lists the last run of every job, or of the jobs that match a glob") {
   Quorum quorum(3);
   for (const char* name : {"dump", "{tag}dump", "a\x1b[2J\"b", "tidy"}) {
-    CHECK_EXIT(redlock(quorum, {name, "true"}).run(), exit_with(0));
+    CHECK_EXIT(redlock(quorum, {name, "--", "true"}).run(), exit_with(0));
   }
   const TempDir dir;
   const Run run =

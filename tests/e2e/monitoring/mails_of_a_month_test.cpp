@@ -225,7 +225,8 @@ class Fleet {
 
   void start(const Job& job, const std::string& command) {
     ++runs_;
-    receive(Reporter::runs, time().run({"-q", "--schedule", job.schedule, job.name, command}));
+    receive(Reporter::runs,
+            time().run({"-q", "--schedule", job.schedule, job.name, "--", command}));
   }
 
   /// The command runs until its input is closed. The TTL is long enough to need no renewal.
@@ -233,11 +234,11 @@ class Fleet {
     ++runs_;
     const std::string started = directory_.file(std::to_string(now_));
     long_run_input_.emplace();
-    long_run_.emplace(
-        time()
-            .launch({"-q", "--ttl", "1h", "--schedule", job.schedule, job.name, "tee", started})
-            .descriptor(0, long_run_input_->reader.get())
-            .start());
+    long_run_.emplace(time()
+                          .launch({"-q", "--ttl", "1h", "--schedule", job.schedule, job.name, "--",
+                                   "tee", started})
+                          .descriptor(0, long_run_input_->reader.get())
+                          .start());
     long_run_->run_until([&started] { return exists(started); });
     long_run_end_ = now_ + duration;
     long_run_overdue_ = now_ + kSyncInterval + kTolerance;

@@ -302,9 +302,10 @@ inline const std::map<std::string, void (*)(Site&, int format)> kChecks{
      }},
     {"twin_names",
      [](Site& s, int) {
-       CHECK_SAFETY(s.run({"--prefix", "", "--once-for", "v1", "q", "echo", "ran"}).out == "");
+       CHECK_SAFETY(s.run({"--prefix", "", "--once-for", "v1", "q", "--", "echo", "ran"}).out ==
+                    "");
        s.run({"--prefix", "", "--once-for", "v3", "{q}", "true"}, 78);
-       CHECK(s.run({"--prefix", "", "--once-for", "v3", "q", "echo", "ran"}).out == "ran\n");
+       CHECK(s.run({"--prefix", "", "--once-for", "v3", "q", "--", "echo", "ran"}).out == "ran\n");
        s.run({"--prefix", "", "--forget", "--yes", "q"});
      }},
 

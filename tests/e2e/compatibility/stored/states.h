@@ -125,7 +125,7 @@ inline const std::map<std::string, void (*)(Site&)> kStates{
     {"twin_names",
      [](Site& s) {
        // These names share their record. Whether the second run is refused depends on the format.
-       s.run({"--prefix", "", "--once-for", "v1", "q", "true"});
+       s.run({"--prefix", "", "--once-for", "v1", "q", "--", "true"});
        s.launch({"--prefix", "", "--once-for", "v2", "{q}", "true"}).run();
      }},
 
