@@ -52,12 +52,17 @@ bool is_about_download(std::string_view key, std::string_view value) {
   return in_comma_list(key, "version,ver") || in_comma_list(take_field(value, ":"), "http,https");
 }
 
-/// Whether the unknown variable with this `key` seems to be meant as a setting for `action`.
-bool is_meant_for(config::Action action, const std::string& key) {
+/// The end of the error for an unknown variable with this `key`, if that seems to be meant as a
+/// setting of `action`; otherwise empty. `hint` is the result of suggest().
+std::string resemblance(const std::string& key, const std::string& hint, config::Action action) {
+  // Without a similar option, any hint is about a setting such as the host or the password.
   const std::vector<const Option*> similar = similar_options(key);
-  // Without a similar option, a suggestion is about a setting such as the host or the password.
-  if (similar.empty()) return !suggest("--" + key, Origin::environment).empty();
-  return std::ranges::any_of(similar, [action](const Option* one) { return one->affects(action); });
+  if (similar.empty()) return hint;
+
+  const auto used =
+      std::ranges::find_if(similar, [action](const Option* one) { return one->affects(action); });
+  if (used == similar.end()) return {};
+  return hint.empty() ? "; it resembles " + (*used)->name() : hint;
 }
 
 }  // namespace
@@ -99,9 +104,10 @@ std::vector<std::string> check_unknown_variables(char* const* environment, confi
 
     const std::string key = normalize_key(name);
     const std::string hint = suggest("--" + key, Origin::environment);
-    if (!value.empty() && !is_about_download(key, value) && is_meant_for(action, key)) {
-      fail(fmt::format("{}: unknown variable{}{} Rename or unset it{}", printable(name), hint,
-                       hint.ends_with('?') ? "" : ".", kOnAllHosts));
+    const std::string reason = resemblance(key, hint, action);
+    if (!value.empty() && !reason.empty() && !is_about_download(key, value)) {
+      fail(fmt::format("{}: unknown variable{}{} Rename or unset it{}", printable(name), reason,
+                       reason.ends_with('?') ? "" : ".", kOnAllHosts));
     }
     warnings.push_back(fmt::format("{}: unknown variable, ignored{}", printable(name), hint));
   }

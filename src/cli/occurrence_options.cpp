@@ -60,12 +60,11 @@ void reject_start_in_system_zone(const schedule::Expression& expression,
   const WallTime previous = schedule::current_occurrence(expression, system.value(), before).due;
   if (schedule::current_occurrence(expression, zone, previous).id != current.id) return;
 
-  fail(
-      fmt::format("--schedule: this is a scheduled time in the system's zone, but not in that of "
-                  "TZ, so the run "
-                  "would be skipped; if the scheduler ignores TZ, as Debian's cron does, set "
-                  "CRON_TZ=/etc/localtime{}",
-                  kOnAllHosts));
+  fail(fmt::format(
+      "--schedule: this is a scheduled time in the system's zone, but not in that of TZ, so the "
+      "run would be skipped; if the scheduler ignores TZ, as Debian's cron does, set "
+      "CRON_TZ=/etc/localtime{}",
+      kOnAllHosts));
 }
 
 /// Whether each unit in the valid `duration` is shorter than the one before, as in `1h30m`.

@@ -153,8 +153,10 @@ bool is_intended_name(Launcher launcher, const CommandLine& line) {
   return launcher == Launcher::interpreter && next.find('/') == std::string::npos;
 }
 
+/// Fails with `problem`, which says what was parsed as NAME, and with the correct `form`.
 [[noreturn]] void reject_as_name(std::string_view problem, const char* form = "NAME -- COMMAND") {
-  fail(fmt::format("{}; write {}{}", problem, form, kOnAllHosts));
+  fail(fmt::format("{}; write {}. If that changes the name, correct all hosts between two runs",
+                   problem, form));
 }
 
 /// Checks for a NAME that is a program that starts another, or a URL. Unrelated jobs would then
@@ -165,8 +167,10 @@ void check_launcher(Settings& settings, const CommandLine& line) {
   if (line.rest.empty() || (!is_url && launcher == Launcher::none)) return;
 
   const std::string question = is_url ? "is -r missing?" : "is NAME missing?";
-  if (!is_intended_name(launcher, line))
-    reject_as_name(fmt::format("{} '{}' was parsed as NAME", question, *line.name));
+  if (!is_intended_name(launcher, line)) {
+    reject_as_name(fmt::format("{} '{}' was parsed as NAME", question, *line.name),
+                   is_url ? "-r URL NAME -- COMMAND" : "NAME -- COMMAND");
+  }
   settings.warnings.push_back(fmt::format("the lock is named '{}': {}", *line.name, question));
 }
 
@@ -256,7 +260,7 @@ void check_secrets(const Settings& settings, const CommandLine& line) {
     if (!has_secret(value)) continue;
     fail(fmt::format(
         "{} contains a secret, which every client of the server could read; use a value without "
-        "it, and change the secret if a run has already stored it{}",
+        "it, and revoke the secret if a run has already stored it{}",
         source, kOnAllHosts));
   }
 }

@@ -82,11 +82,11 @@ std::optional<std::string> url_for_connection_string(const OptionValue& value) {
     text += ", which is read instead of " + shown(sources.hidden_file);
   if (get_env("REDLOCK_RUN_REDIS") != nullptr) text += ", and REDLOCK_RUN_REDIS is empty";
 
-  fail(
-      fmt::format("{}; use -r URL, or add 'redis = URL' to {}. If jobs have used 127.0.0.1 so far, "
-                  "correct all hosts between two runs",
-                  text, sources.file.empty() ? "/etc/redlock-run.conf" : "the configuration file"),
-      config::kExitConfig);
+  fail(fmt::format(
+           "{}; use -r URL, or add 'redis = URL' to {}. If jobs have used 127.0.0.1 so far, "
+           "correct all hosts between two runs",
+           text, is_regular_file(sources.file) ? shown(sources.file) : "/etc/redlock-run.conf"),
+       config::kExitConfig);
 }
 
 /// Returns one value per server URL, splitting presets at whitespace.

@@ -20,6 +20,8 @@ constexpr std::string_view kPasswordNames = "--password,--pass,-a,--auth,--redis
 /// Replaces the advice of kHints in the configuration file.
 constexpr Hint kFileHints[] = {
     {kServerNames, "use redis = redis://HOST:PORT"},
+    {"--key-prefix,--lock-prefix", "use prefix = STRING"},
+    {"--config-file", "a configuration file cannot include another"},
     {kPasswordNames, "use redis = redis://:PASSWORD@HOST, or password-file = FILE"},
 };
 
@@ -27,6 +29,8 @@ constexpr Hint kFileHints[] = {
 constexpr Hint kHints[] = {
     {kServerNames, "use -r redis://HOST:PORT or REDLOCK_RUN_REDIS"},
     {kPasswordNames, "use --password-file FILE"},
+    {"--key-prefix,--lock-prefix", "use --prefix or REDLOCK_RUN_PREFIX"},
+    {"--config-file", "use --config or REDLOCK_RUN_CONFIG"},
     {"--cron", "use --schedule EXPR on the command line"},
     {"--config", "a configuration file cannot include another"},
     {"-=", "a flag takes no value"},  // the remainder of `-q=1`
@@ -109,7 +113,7 @@ std::vector<const Option*> similar_options(std::string_view key) {
   const std::string as_option = std::string("--").append(key);
   std::vector<const Option*> similar;
   for (const Option& option : all_options()) {
-    if (!option.has_variable()) continue;
+    if (option.has(kAction | kInformation)) continue;
     const std::string known = option.key();
     if (is_typo(key, known) || is_abbreviation(key, known) ||
         in_comma_list(as_option, option.names))

@@ -246,6 +246,10 @@ TEST_CASE_FIXTURE(Host, "a secret is neither stored nor shown") {
   check_refused({assignment, "./work"}, {"is NAME missing?"});
   check_refused({assignment, "--", "work"}, {"NAME contains a secret", kAllHosts});
   check_refused({"--once-for", url, "job", "--", "work"}, {"--once-for contains a secret"});
+  for (const std::string& with_token : {"https://" + kSecret + std::string(33, 'a') + "@host/app",
+                                        "https://host/app?token=" + kSecret})
+    check_refused({"--once-for", with_token, "job", "--", "work"},
+                  {"--once-for contains a secret"});
   check_refused({"--prefix", url, "job", "--", "work"}, {"--prefix contains a secret"});
 
   // An error in the schedule would be recorded in the file, under NAME.
@@ -288,6 +292,12 @@ TEST_CASE_FIXTURE(Host, "a variable that resembles an option stops what the opti
   check_refused({"--schedule", "@daily", "job", "work"}, {"not supported as a variable"}, delay);
   check_administration(delay);
   check_administration({{"REDLOCK_RUN_MAX_RUM", "10m"}});
+  check_refused(kJob, {"it resembles --max-delay"}, {{"REDLOCK_RUN_MAXDELAY", "10m"}});
+
+  // Without the ID, --forget would delete the whole job.
+  const Variables id{{"REDLOCK_RUN_ONCE_FOR", "v1"}};
+  check_refused({"--forget", "scheduled", "--yes"}, {"not supported as a variable"}, id);
+  check_administration(id);
 }
 
 TEST_CASE_FIXTURE(Host, "the variables of an image or a Kubernetes Service never stop a job") {

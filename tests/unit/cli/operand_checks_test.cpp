@@ -164,11 +164,13 @@ std::string effect_of_variable(const std::string& rest) {
 TEST_CASE("an unknown variable is an error if it resembles a setting") {
   for (const char* const rest :
        {"PREFX=a", "prefix=a", "MAXRUN=1h", "MAX_DELY=1m", "SCHEDUL=daily", "ONCE=1h", "CONF=/a",
-        "TIMEOUT=5", "PASWORD=a", "PORT=6379", "HOST=db", "REDIS_PORT=6379", "URL=redis://a"}) {
+        "TIMEOUT=5", "PASWORD=a", "PORT=6379", "HOST=db", "REDIS_PORT=6379", "URL=redis://a",
+        "KEY_PREFIX=a", "CONFIG_FILE=/a"}) {
     CHECK_MESSAGE(effect_of_variable(rest) == "error", std::string(rest));
   }
-  for (const char* const rest : {"PREFX=", "VERSION=1.0.0", "VER=1", "SHA256=5f3a", "GPG_KEY=A1",
-                                 "HOME=/opt", "BIN=/opt/bin", "URL=https://a/b.tar.gz", "=1"}) {
+  for (const char* const rest :
+       {"PREFX=", "VERSION=1.0.0", "VER=1", "SHA256=5f3a", "GPG_KEY=A1", "HOME=/opt",
+        "DIST=bookworm", "BIN=/opt/bin", "URL=https://a/b.tar.gz", "=1"}) {
     CHECK_MESSAGE(effect_of_variable(rest) == "warning", std::string(rest));
   }
   for (const char* const rest :

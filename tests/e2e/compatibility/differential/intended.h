@@ -60,7 +60,10 @@ inline std::vector<Intended> intended_differences() {
        [](Comparison& c) {
          if (c.step.is_run() || c.step.has("--check")) return;
          if (c.step.has_variable({"--timeout"})) c.allow_removed_error(phrase::kUnknownVariable);
-         if (any_contains(c.old.errors, "REDLOCK_RUN_CONFLICT_EXIT_CODE: invalid") ||
+         const bool has_unused_variable = c.step.has_variable({"--once-for", "--attempts"}) &&
+                                          !c.step.has_any({"--status", "--forget"});
+         if (has_unused_variable ||
+             any_contains(c.old.errors, "REDLOCK_RUN_CONFLICT_EXIT_CODE: invalid") ||
              any_contains(c.old.errors, ": conflict-exit-code: invalid"))
            c.allow_anything();
        },
