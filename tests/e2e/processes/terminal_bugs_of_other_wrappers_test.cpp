@@ -51,6 +51,10 @@ TEST_CASE("Ctrl-C and Ctrl-Z reach a COMMAND that has its own process group") {
   ShellSession user(lock_prefix(server));
   user.enter("$L timeout 100 $P touch $D/in await $D/go exit 5");
   user.wait_for([&] { return exists(user.file("in")); });
+  // Until the runner has read the guard's report of the start, it forwards Ctrl-Z as TSTP. Each of
+  // the two sleeps only after it has done its part.
+  for (const char* name : {"redlock-guard", "redlock-run"})
+    user.wait_for([&] { return std::ranges::any_of(user.processes(name), is_asleep); });
   user.type(kCtrlZ);
   user.expect_prompt(147);  // STOP, because TSTP has no effect in that group
   user.resume_job();
