@@ -471,7 +471,7 @@ TEST_CASE("--check names the configuration file, a hidden one, and the source of
   Sandbox sandbox;
   const std::string system_file = "/etc/redlock-run.conf";
   const std::string user_file = "/srv/redlock-run.conf";
-  Launch launch = sandbox.launch({binary(), "--check"}).env("XDG_CONFIG_HOME", "/srv");
+  Launch launch = sandbox.launch({"redlock-run", "--check"}).env("XDG_CONFIG_HOME", "/srv");
   const auto sources = [&launch](const StringList& args) {
     auto json = nlohmann::json::parse(Launch(launch).args({"--json"}).args(args).run().out);
     return nlohmann::json{json["config_file"], json["hidden_config_file"], json["server_source"]};
