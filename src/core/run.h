@@ -22,9 +22,9 @@ using RunInput = std::variant<Begin, ServerLink, ServerReply, Notified, ClockJum
                               CommandStopped, CommandContinued, Resumed, SignalArrived, Tick>;
 
 /// The caller performs the alternatives from Send to Finish; the others report what has happened.
-using RunEffect = std::variant<Send, Spawn, Publish, StopTree, Forward, AdoptDescendants,
-                               EndLeftovers, KillGuard, KillTree, SuspendSelf, Finish, Granted,
-                               Extended, Lost, Retaken, GaveUp, Released, Suspended>;
+using RunEffect = std::variant<Send, Spawn, Publish, StopTree, Forward, RecordDescendants,
+                               WorkRemains, EndLeftovers, KillGuard, KillTree, SuspendSelf, Finish,
+                               Granted, Extended, Lost, Retaken, GaveUp, Released, Suspended>;
 using RunEffects = std::vector<RunEffect>;
 
 class Run {

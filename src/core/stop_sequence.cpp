@@ -37,6 +37,8 @@ StopEffects StopSequence::step(TimePoint now, const StopInput& input) {
 }
 
 void StopSequence::on(const GuardTick& tick) {
+  if (state_ == State::watching) return;
+
   const bool crosses_now = !past_stop_deadline_ && tick.deadlines.stop <= now_;
   if (crosses_now) {
     past_stop_deadline_ = true;
@@ -70,6 +72,7 @@ void StopSequence::on(const GuardTick& tick) {
     case State::killing:
       keep_killing(StopEffect::kill_tree);
       break;
+    case State::watching:
     case State::over:
       break;
   }
@@ -84,8 +87,13 @@ void StopSequence::end_leftovers() {
 
 /// Sends the next round of SIGKILL if it is due, or gives up on the survivors.
 void StopSequence::keep_killing(StopEffect effect) {
-  if (unkillable_at_ <= now_) return end_with(StopEffect::report_unkillable);
-  if (next_round_ <= now_) kill(effect);
+  if (unkillable_at_ > now_) {
+    if (next_round_ <= now_) kill(effect);
+  } else if (may_watch_ && has_work_) {
+    watch(StopEffect::report_unkillable);
+  } else {
+    end_with(StopEffect::report_unkillable);
+  }
 }
 
 void StopSequence::on(const StopTree& stop) {
@@ -93,7 +101,11 @@ void StopSequence::on(const StopTree& stop) {
 }
 
 void StopSequence::on(const RunnerGone&) {
+  // Nobody renews the lease any more, so there is no reason to watch.
+  may_watch_ = false;
+  if (state_ == State::watching) return end_with(StopEffect::finish);
   if (state_ == State::killing) return;
+
   if (!past_stop_deadline_ && grace_ > Duration()) effects_.push_back(StopEffect::signal_tree);
   stop_by(now_ + grace_);
   max_run_at_ = TimePoint::never();
@@ -104,12 +116,20 @@ void StopSequence::on(const TreeStatus& status) {
   if (round_began_ <= now_) next_round_ = std::max(next_round_, now_ + (now_ - round_began_));
   round_began_ = TimePoint::never();
 
+  const bool session_ended = status.main_ended && status.session_empty;
+  has_work_ = !session_ended || status.has_steps;
+  if (state_ == State::watching) {
+    if (!has_work_) end_with(StopEffect::finish);
+    return;
+  }
+
   // Finish once the session is empty. After a stop the whole tree must be empty, because any
   // remaining process could outlive the lease.
   const bool normal_exit = state_ == State::guarding || state_ == State::ending_leftovers;
-  const bool session_ended = status.main_ended && status.session_empty;
   const bool is_finished = normal_exit ? session_ended : status.tree_empty;
-  if (is_finished) {
+  if (is_finished && has_work_ && may_watch_ && leftover_ == Leftover::wait) {
+    watch(StopEffect::report_steps);
+  } else if (is_finished) {
     end_with(StopEffect::finish);
   } else if (state_ == State::guarding && status.main_ended) {
     handle_leftovers();
@@ -156,6 +176,11 @@ void StopSequence::end_with(StopEffect effect) {
   effects_.push_back(effect);
 }
 
+void StopSequence::watch(StopEffect effect) {
+  state_ = State::watching;
+  effects_.push_back(effect);
+}
+
 void StopSequence::stop_by(TimePoint kill) {
   if (state_ == State::guarding || state_ == State::ending_leftovers) state_ = State::stopping;
   kill_at_ = std::min(kill_at_, kill);
@@ -182,6 +207,7 @@ TimePoint StopSequence::wakeup(const Deadlines& deadlines) const {
     }
     case State::killing:
       return std::min(next_round_, unkillable_at_);
+    case State::watching:
     case State::over:
       return TimePoint::never();
   }

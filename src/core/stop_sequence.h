@@ -4,6 +4,7 @@
 // runner: if that hangs, is stopped or dies, the last published deadlines are still enforced.
 //
 // "Tree" means all descendants of the guard; "session" those in COMMAND's session or adopted later.
+// A "step" is a process in another session that is not a daemon; see os::ProcessTree.
 #pragma once
 
 #include <array>
@@ -40,6 +41,8 @@ struct TreeStatus {
   bool main_ended = false;
   bool session_empty = false;
   bool tree_empty = false;
+  /// The session is empty, but a step is alive.
+  bool has_steps = false;
 };
 
 /// The tree is too large to kill within the margin, so SIGKILL starts `duration` earlier.
@@ -61,7 +64,8 @@ enum class StopEffect {
   kill_tree,             ///< SIGKILL to the tree, then a TreeStatus; repeated until it is empty
   report_stop_deadline,  ///< from now on a renewal cannot cancel the stop
   report_max_run,        ///< the tree is being stopped because of --max-run
-  report_unkillable,     ///< a process survived SIGKILL past the timeout; the guard gives up
+  report_unkillable,     ///< a process survived SIGKILL past the timeout; no signal follows
+  report_steps,          ///< the session has ended, but steps remain; no signal follows
   finish,                ///< no process is left to supervise
 };
 
@@ -91,15 +95,21 @@ class StopSequence {
     ending_leftovers,  ///< COMMAND has exited; its leftover processes are being terminated
     stopping,          ///< grace period after a stop request or the stop deadline
     killing,           ///< sending SIGKILL repeatedly
+    watching,          ///< waiting, without any signal, for the session and the steps to end
     over,
   };
 
   /// `grace`: from the stop signal to SIGKILL, unless a deadline determines that.
   /// `kill_timeout`: from the first SIGKILL until survivors are reported as unkillable.
   /// `max_run_at`: the end of --max-run.
+  /// `may_watch`: steps and unkillable processes lead to the state `watching` instead of `over`.
   StopSequence(Duration grace, Duration kill_timeout, Leftover leftover = Leftover::wait,
-               TimePoint max_run_at = TimePoint::never())
-      : grace_(grace), kill_timeout_(kill_timeout), leftover_(leftover), max_run_at_(max_run_at) {}
+               TimePoint max_run_at = TimePoint::never(), bool may_watch = false)
+      : grace_(grace),
+        kill_timeout_(kill_timeout),
+        leftover_(leftover),
+        max_run_at_(max_run_at),
+        may_watch_(may_watch) {}
 
   [[nodiscard]] StopEffects step(TimePoint now, const StopInput& input);
   /// When the next GuardTick is due, given the current deadlines.
@@ -124,6 +134,7 @@ class StopSequence {
   void end_leftovers();
   void keep_killing(StopEffect effect);
   void end_with(StopEffect effect);
+  void watch(StopEffect effect);
   void stop_by(TimePoint kill);
   void kill(StopEffect effect);
 
@@ -131,6 +142,9 @@ class StopSequence {
   const Duration kill_timeout_;
   const Leftover leftover_;
   TimePoint max_run_at_;  ///< never() once it has passed or no longer applies
+  bool may_watch_;
+  /// The last TreeStatus had a live process of the session, or a step.
+  bool has_work_ = true;
   State state_ = State::guarding;
   TimePoint now_ = TimePoint::past();
   Duration kill_lead_time_;          ///< see KillLeadTime

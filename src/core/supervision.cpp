@@ -13,9 +13,6 @@ constexpr Duration kReleaseTimeout = Duration::seconds(2);
 /// The time for the release after a loss or a signal; keys that are not released in time expire.
 constexpr Duration kShortReleaseTimeout = Duration::seconds(1);
 constexpr Duration kKeepTimeout = Duration::seconds(10);
-/// A HUP counts as a request to terminate only if the run fails within this time. Otherwise it has
-/// asked for a reload.
-constexpr Duration kHangupWindow = Duration::seconds(10);
 
 Ending ending_of(const GaveUp& gave_up) {
   switch (gave_up.why) {
@@ -67,7 +64,8 @@ SupervisionEffects Supervision::step(TimePoint now, const SupervisionInput& inpu
 }
 
 bool Supervision::has_command() const {
-  return state_ == State::running || state_ == State::stopping || state_ == State::killing;
+  return state_ == State::running || state_ == State::stopping || state_ == State::killing ||
+         state_ == State::watching;
 }
 
 void Supervision::on(const Granted& granted) {
@@ -100,6 +98,7 @@ void Supervision::on(const Extended& extended) {
 
 void Supervision::on(const Lost& lost) {
   valid_until_ = TimePoint::past();
+  if (state_ == State::watching) return stop_watching();
   if (!has_command() || lost_ || config_.outlives_lease) return;
 
   lost_ = true;
@@ -171,6 +170,11 @@ void Supervision::on(const CommandEnded& ended) {
   if (!has_command()) return;
   status_ = ended.status;
 
+  // After a normal exit or a crash, a step may be a server or a helper that never ends.
+  const bool has_crashed =
+      status_->signalled && status_->value != SIGHUP && !requests_termination(status_->value);
+  awaits_steps_ = !has_crashed && now_ < signalled_at_ + kSignalWindow;
+
   // After a hangup of the terminal, send HUP to the processes that COMMAND leaves behind. The
   // kernel would do so when the session leader exits, but if that is the runner, it waits for them.
   if (hung_up_) effects_.emplace_back(Forward{SIGHUP, Recipient::session});
@@ -182,23 +186,44 @@ void Supervision::on(const CommandEnded& ended) {
 
 void Supervision::on(const ProcessesEnded& ended) {
   if (!has_command()) return;
+  if (ended.has_steps && awaits_steps_ && has_lease()) return watch();
+
+  has_survivors_ = false;
   ended_at_ = std::min(ended.at, now_);
   // If the guard was delayed too, the processes may have outlived the lease unnoticed.
   if (ended_at_ >= valid_until_ && !unlocked_ && !config_.outlives_lease) lost_ = true;
   ended_under_lease_ = !lost_ && ended_at_ < valid_until_;
 
-  if (lost_) {
+  if (unkillable_) {
+    release({.ending = Ending::survivors}, kReleaseTimeout);
+  } else if (lost_) {
     release({.ending = Ending::lost}, kShortReleaseTimeout);
   } else if (max_run_reached_) {
     release({.ending = Ending::max_run}, kReleaseTimeout);
   } else {
-    RR_ASSERT(status_);
-    release({.ending = status_->signalled ? Ending::command_killed : Ending::command_exited,
-             .value = status_->value,
-             .dumped_core = status_->dumped_core,
-             .forwarded_signal = status_->signalled ? 0 : forwarded_signal_},
-            kReleaseTimeout);
+    release(command_verdict(ended.had_pending_signal), kReleaseTimeout);
   }
+}
+
+Verdict Supervision::command_verdict(bool had_pending_signal) const {
+  RR_ASSERT(status_);
+  if (status_->signalled) {
+    return {.ending = Ending::command_killed,
+            .value = status_->value,
+            .dumped_core = status_->dumped_core};
+  }
+
+  // A handler often exits with 0, as after `trap cleanup EXIT TERM`, although the work is not done.
+  if (config_.fails_if_stopped && stopped_by_ != 0 && status_->value == 0) {
+    const bool preceded_end = stopped_at_ <= ended_at_ || had_pending_signal;  // invariant (4)
+    if (!preceded_end) return {.ending = Ending::command_exited};
+    return {
+        .ending = Ending::command_killed, .value = stopped_by_, .forwarded_signal = stopped_by_};
+  }
+
+  return {.ending = Ending::command_exited,
+          .value = status_->value,
+          .forwarded_signal = forwarded_signal_};
 }
 
 void Supervision::on(const StopDeadlineReached&) {
@@ -215,13 +240,37 @@ void Supervision::on(const MaxRunReached&) {
   if (state_ == State::running) state_ = State::stopping;
 }
 
-void Supervision::on(const Unkillable&) {
-  if (has_command()) release({.ending = Ending::survivors}, kShortReleaseTimeout);
+void Supervision::on(const Unkillable& unkillable) {
+  if (!has_command()) return;
+  unkillable_ = has_survivors_ = true;
+
+  // Do not delay the sender of a signal, such as a shutdown. Nor wait for the leftover processes of
+  // a job that has ended by itself, which may never exit.
+  if (unkillable.is_watched && max_run_reached_ && !stop_requested_ && has_lease()) return watch();
+  stop_watching();
+}
+
+void Supervision::watch() {
+  state_ = State::watching;
+  effects_.emplace_back(WorkRemains{.is_unkillable = unkillable_, .is_awaited = true});
+}
+
+/// Ends the run although processes remain.
+void Supervision::stop_watching() {
+  effects_.emplace_back(WorkRemains{.is_unkillable = unkillable_});
+  if (unkillable_) return release({.ending = Ending::survivors}, kShortReleaseTimeout);
+  on(ProcessesEnded{});
+}
+
+TimePoint Supervision::watch_ends_at() const {
+  return state_ == State::watching && !max_run_reached_ ? max_run_at_ : TimePoint::never();
 }
 
 void Supervision::on(const GuardDied&) {
   if (!has_command()) return;
   lost_ = true;
+  if (state_ == State::watching) return stop_watching();
+
   state_ = State::killing;
   effects_.emplace_back(KillTree{});
 }
@@ -230,6 +279,10 @@ void Supervision::on(const Tick&) {
   if (abandon_at() <= now_) effects_.emplace_back(Abandon{});
   if (!has_command()) return;
   if (state_ == State::running && pending_.until <= now_) perform_pending();
+  if (watch_ends_at() <= now_) {
+    max_run_reached_ = true;
+    return stop_watching();
+  }
 
   if (unnoticed_kill_at() <= now_) kill_noticed_at_ = now_;
   if (guard_overdue_at() <= now_) {
@@ -246,7 +299,8 @@ TimePoint Supervision::unnoticed_kill_at() const {
 /// The guard gets half of the kill margin after the lease's kill deadline, and the runner the other
 /// half. After any other stop, it gets the time until it would have to report survivors.
 TimePoint Supervision::guard_overdue_at() const {
-  if (!has_command() || guard_killed_ || state_ == State::killing) return TimePoint::never();
+  const bool has_guard = state_ == State::running || state_ == State::stopping;
+  if (!has_guard || guard_killed_) return TimePoint::never();
   if (!started_) return std::min(start_by_, deadlines_.stop);
 
   return std::min(deadlines_.kill + config_.timing.kill_margin / 2,
@@ -257,7 +311,7 @@ TimePoint Supervision::guard_overdue_at() const {
 /// minutes that --ttl auto has added to the lease.
 TimePoint Supervision::abandon_at() const {
   if (state_ != State::releasing) return TimePoint::never();
-  const bool ended_by_hangup = !verdict_.is_success() && ended_at_ < sighup_at_ + kHangupWindow;
+  const bool ended_by_hangup = !verdict_.is_success() && ended_at_ < sighup_at_ + kSignalWindow;
   return signalled_in_release_ || ended_by_hangup ? default_release_end_ : TimePoint::never();
 }
 
@@ -276,8 +330,8 @@ void Supervision::release(Verdict verdict, Duration limit) {
   default_release_end_ = std::max(now_ + limit, valid_until_ - config_.timing.auto_extension);
 
   // Retry storing the result for as long as the lease is valid, to survive a restart or a failover.
-  const bool urgent = lost_ || stop_requested_ || verdict.ending == Ending::interrupted ||
-                      verdict.ending == Ending::survivors;
+  const bool urgent =
+      lost_ || stop_requested_ || has_survivors_ || verdict.ending == Ending::interrupted;
   if (!urgent) limit = std::max(limit, valid_until_ - now_);
 
   // The history records a COMMAND that failed to start, but not one that a signal cancelled.
@@ -293,7 +347,7 @@ void Supervision::release(Verdict verdict, Duration limit) {
 /// Until when the lock stays taken. If COMMAND never ran, its work is still to be done.
 TimePoint Supervision::keep_until() const {
   // Surviving processes may still be running, so the key is left to expire: invariant (2).
-  if (verdict_.ending == Ending::survivors) return TimePoint::never();
+  if (has_survivors_) return TimePoint::never();
   if (!started_) return TimePoint::past();
   const Duration period = verdict_.is_success() ? cooldown_of(config_.once_per) : Duration();
   return granted_at_ + std::max(config_.min_hold, period);
@@ -306,7 +360,8 @@ void Supervision::finish(Verdict verdict) {
 
 TimePoint Supervision::wakeup() const {
   const TimePoint pending = state_ == State::running ? pending_.until : TimePoint::never();
-  return std::min({unnoticed_kill_at(), guard_overdue_at(), pending, abandon_at()});
+  return std::min(
+      {unnoticed_kill_at(), guard_overdue_at(), pending, abandon_at(), watch_ends_at()});
 }
 
 // --- signals and job control ---------------------------------------------------------------------
@@ -385,6 +440,12 @@ void Supervision::on(const SignalArrived& signal) {
       // Signals are forwarded during the grace period of --max-run, but not after a loss.
       if (!lost_) forward_signal(signal);
       break;
+    case State::watching:
+      // A hangup does not end the wait, because it often causes several HUPs.
+      if (!requests_termination(signal.number) || signal.from_tree) break;
+      note_signal(signal);
+      stop_watching();
+      break;
     case State::killing:
     case State::done:
       break;
@@ -412,13 +473,31 @@ void Supervision::handle_sigcont(const SignalArrived& signal) {
   }
 }
 
+/// Records the effect of a HUP, TERM, INT or QUIT on the result and the release.
+void Supervision::note_signal(const SignalArrived& signal) {
+  if (!signal.may_be_from_tree) signalled_at_ = now_;
+  // COMMAND's status does not show that the signal may have interrupted the remaining work.
+  if (status_) forwarded_signal_ = signal.number;
+  if (signal.number == SIGHUP) {
+    sighup_at_ = now_;
+    return;
+  }
+
+  stop_requested_ = true;
+  awaits_steps_ = false;
+  if (signal.may_be_from_tree) return;
+
+  stopped_by_ = signal.number;
+  stopped_at_ = std::min(stopped_at_, now_);
+}
+
 void Supervision::forward_signal(const SignalArrived& signal) {
   if (signal.number == SIGCONT) return handle_sigcont(signal);
   // Do not echo a signal back to the process tree that sent it.
   if (signal.from_tree) return;
 
-  if (requests_termination(signal.number)) stop_requested_ = true;
-  if (signal.number == SIGHUP) sighup_at_ = now_;
+  const bool may_end_job = requests_termination(signal.number) || signal.number == SIGHUP;
+  if (may_end_job) note_signal(signal);
   if (status_) return forward_to_leftovers(signal);
 
   // Report the signal in the verdict, unless it comes from a key press, which interactive programs
@@ -426,7 +505,7 @@ void Supervision::forward_signal(const SignalArrived& signal) {
   if (requests_termination(signal.number) && !signal.from_kernel) forwarded_signal_ = signal.number;
   // Keep a signal from before the start, even if COMMAND got it: the start may yet be declined.
   if (!started_ && terminates_by_default(signal.number)) early_signal_ = signal.number;
-  if (requests_termination(signal.number)) effects_.emplace_back(AdoptDescendants{});
+  if (may_end_job) effects_.emplace_back(RecordDescendants{.adopts = signal.number != SIGHUP});
   if (signal.delivered_to_command) return;
 
   switch (signal.number) {
@@ -487,8 +566,6 @@ bool Supervision::in_main_grace_period() const {
 void Supervision::forward_to_leftovers(const SignalArrived& signal) {
   const bool from_terminal = signal.from_kernel && config_.shares_terminal;
   const bool terminates = requests_termination(signal.number);
-  // COMMAND's status does not show that the signal may have interrupted their work.
-  if (terminates || signal.number == SIGHUP) forwarded_signal_ = signal.number;
 
   if (terminates && in_main_grace_period()) {
     effects_.emplace_back(Forward{signal.number, Recipient::all});

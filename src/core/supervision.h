@@ -12,6 +12,7 @@
 //     precedence.
 // (4) The result depends on when the processes have ended, not on when the runner learns of it.
 //     The caller must therefore pass the guard's pending events before a Tick.
+// (5) The state `watching` only delays the release. It causes no signal to any process.
 #pragma once
 
 #include <optional>
@@ -28,6 +29,10 @@ namespace redlock::core {
 
 /// Whether the signal conventionally requests termination; COMMAND defines what the others mean.
 bool requests_termination(int signal);
+
+/// A COMMAND that exits within this time after a HUP, or another signal that it may survive, counts
+/// as ended by that signal. Otherwise the HUP has asked for a reload.
+inline constexpr Duration kSignalWindow = Duration::seconds(10);
 
 /// How long the lock stays taken after a success with --once-per: 90 % of the period. By then every
 /// host has tried for this period, and none for the next.
@@ -50,6 +55,8 @@ struct SupervisionConfig {
   bool kill_after_signal = false;
   /// --forward main: while COMMAND runs, no other process gets a forwarded termination signal.
   bool forwards_to_main = false;
+  /// Status 0 after TERM, INT or QUIT counts as termination by that signal.
+  bool fails_if_stopped = false;
   /// The stop signal with --leftover kill, otherwise 0.
   int leftover_signal = 0;
   /// COMMAND shares our process group and terminal, so it receives ^C etc. from the kernel.
@@ -73,16 +80,24 @@ struct StartFailed {
 struct CommandEnded {
   CommandStatus status;
 };
-/// No process is left for which the lease has to be kept.
+/// No process is left for which the lease has to be kept, except perhaps for steps.
 struct ProcessesEnded {
   /// When that was observed; never() stands for the time of this input.
   TimePoint at = TimePoint::never();
+  /// By then, the runner may have had a TERM, INT or QUIT that it had not read yet.
+  bool had_pending_signal = false;
+  /// Steps are alive (see core/stop_sequence.h). This input is repeated once they have exited.
+  bool has_steps = false;
 };
 /// The guard reached the stop deadline.
 struct StopDeadlineReached {};
 /// The guard has begun to stop the processes because of --max-run.
 struct MaxRunReached {};
-struct Unkillable {};
+/// Processes have survived SIGKILL, and the guard sends no more signals.
+struct Unkillable {
+  /// Not all of them are daemons. ProcessesEnded follows once the others have exited.
+  bool is_watched = false;
+};
 /// The guard exited without reporting the end of the processes.
 struct GuardDied {};
 /// COMMAND was stopped by TSTP, TTIN, TTOU or STOP.
@@ -97,6 +112,8 @@ struct SignalArrived {
   bool from_kernel = false;           ///< from the terminal, its hang-up, or a timer
   bool delivered_to_command = false;  ///< the kernel also delivered it to COMMAND
   bool from_tree = false;             ///< sent by a process COMMAND started
+  /// Sent to COMMAND's process group by a process that has exited since, as by a step's `kill 0`.
+  bool may_be_from_tree = false;
 };
 
 using SupervisionInput =
@@ -129,9 +146,20 @@ struct Forward {
   int signal = 0;
   Recipient to = Recipient::session;
 };
-/// Counts all current descendants of COMMAND as part of its session, even after setsid(). It
-/// precedes a forwarded termination signal, on which programs such as su(1) orphan their children.
-struct AdoptDescendants {};
+/// Records COMMAND's current descendants in other sessions. It precedes a forwarded HUP, TERM, INT
+/// or QUIT, on which programs such as su(1) orphan their children.
+struct RecordDescendants {
+  /// They count as part of COMMAND's session. Otherwise they are only steps, which get no signal.
+  bool adopts = false;
+};
+/// Processes of the job are alive, and get no more signals. If the run waits for them but gives up,
+/// this effect is repeated.
+struct WorkRemains {
+  /// They have survived SIGKILL. Otherwise they are steps.
+  bool is_unkillable = false;
+  /// The lease is renewed until they have exited.
+  bool is_awaited = false;
+};
 /// Kill the guard, which has failed: it is still blocked between fork and exec at the stop deadline
 /// (a hung file system), or the tree has outlived the kill deadline (the guard was stopped). This
 /// also kills COMMAND, unless that is blocked in the kernel; the runner inherits the rest.
@@ -147,9 +175,9 @@ struct Finish {
   Verdict verdict;
 };
 
-using SupervisionEffect =
-    std::variant<Spawn, Publish, StopTree, Forward, AdoptDescendants, EndLeftovers, KillGuard,
-                 KillTree, SuspendSelf, RenewNow, Suspend, TryAgain, Release, Abandon, Finish>;
+using SupervisionEffect = std::variant<Spawn, Publish, StopTree, Forward, RecordDescendants,
+                                       WorkRemains, EndLeftovers, KillGuard, KillTree, SuspendSelf,
+                                       RenewNow, Suspend, TryAgain, Release, Abandon, Finish>;
 using SupervisionEffects = std::vector<SupervisionEffect>;
 
 class Supervision {
@@ -159,6 +187,7 @@ class Supervision {
     running,    ///< the guard runs COMMAND
     stopping,   ///< COMMAND must stop: lease lost or --max-run reached
     killing,    ///< the guard has died and the runner kills the process tree
+    watching,   ///< the lease is kept for steps or unkillable processes; see WorkRemains
     releasing,  ///< COMMAND has ended; the lease is being released
     done,
   };
@@ -173,6 +202,7 @@ class Supervision {
   bool started() const { return started_; }
   /// Whether all processes have ended before the lease was lost or has expired.
   bool ended_under_lease() const { return ended_under_lease_; }
+  bool max_run_reached() const { return max_run_reached_; }
 
  private:
   void on(const Granted& granted);
@@ -189,7 +219,7 @@ class Supervision {
   void on(const ProcessesEnded& ended);
   void on(const StopDeadlineReached&);
   void on(const MaxRunReached&);
-  void on(const Unkillable&);
+  void on(const Unkillable& unkillable);
   void on(const GuardDied&);
   void on(const CommandStopped& stopped);
   void on(const CommandContinued&);
@@ -210,12 +240,19 @@ class Supervision {
   };
 
   bool has_command() const;
+  bool has_lease() const { return !lost_ && now_ < valid_until_; }
+  Verdict command_verdict(bool had_pending_signal) const;
+  void watch();
+  void stop_watching();
+  /// When --max-run ends the wait for steps; never() in any other state.
+  TimePoint watch_ends_at() const;
   /// When SIGKILL is due for --max-run or a forwarded signal; never() once that has been noticed.
   TimePoint unnoticed_kill_at() const;
   /// When a guard that has not reported the end of the processes is to be killed.
   TimePoint guard_overdue_at() const;
   /// When the release is abandoned because of a first signal; never() without one.
   TimePoint abandon_at() const;
+  void note_signal(const SignalArrived& signal);
   void forward_signal(const SignalArrived& signal);
   void forward_termination(int signal);
   bool in_main_grace_period() const;
@@ -254,7 +291,10 @@ class Supervision {
   /// When the runner saw that SIGKILL was due. The guard's timeout counts from then, because
   /// whatever has delayed the runner, such as `docker pause`, may have delayed the guard too.
   TimePoint kill_noticed_at_ = TimePoint::never();
-  bool guard_killed_ = false;  ///< KillGuard was emitted
+  bool guard_killed_ = false;   ///< KillGuard was emitted
+  bool awaits_steps_ = false;   ///< a signal has ended COMMAND, so its steps are unfinished work
+  bool unkillable_ = false;     ///< Unkillable was reported
+  bool has_survivors_ = false;  ///< the same, and ProcessesEnded has not followed
 
   // Signals and job control.
   /// A terminating signal that arrived before exec, when there may have been no process to get it.
@@ -262,8 +302,12 @@ class Supervision {
   int forwarded_signal_ = 0;  ///< see Verdict::forwarded_signal
   /// TERM, INT or QUIT arrived while COMMAND ran: the sender is waiting for this process to exit.
   bool stop_requested_ = false;
-  TimePoint sighup_at_ = TimePoint::past();  ///< the last HUP that arrived while COMMAND ran
-  bool signalled_in_release_ = false;        ///< the next termination signal abandons the release
+  /// The last such signal that the job has not sent itself, or 0, and when the first was read.
+  int stopped_by_ = 0;
+  TimePoint stopped_at_ = TimePoint::never();
+  TimePoint signalled_at_ = TimePoint::past();  ///< when the last such signal or HUP was read
+  TimePoint sighup_at_ = TimePoint::past();     ///< the last HUP that arrived while COMMAND ran
+  bool signalled_in_release_ = false;  ///< the next termination signal abandons the release
   /// When the release would end if --ttl auto had not extended the lease.
   TimePoint default_release_end_ = TimePoint::never();
   bool hung_up_ = false;  ///< the terminal has hung up, and the kernel has sent HUP only to us

@@ -6,6 +6,7 @@
 
 namespace redlock::core {
 
+/// The TTL of a run that --ttl auto does not extend.
 inline constexpr Duration kDefaultTtl = Duration::seconds(30);
 /// The longest TTL of --ttl auto. It covers a reboot or a failover.
 inline constexpr Duration kMaxAutoTtl = Duration::seconds(5LL * 60);

@@ -36,7 +36,8 @@ struct Verdict {
   int value = 0;
   bool dumped_core = false;
   /// command_exited: the TERM, INT or QUIT that another process sent while COMMAND ran, or the
-  /// last such signal or HUP for its leftover processes; otherwise 0.
+  /// last such signal or HUP for its leftover processes. command_killed: the same as `value` if
+  /// COMMAND has exited with 0; see SupervisionConfig::fails_if_stopped. Otherwise 0.
   int forwarded_signal = 0;
 
   bool is_success() const { return ending == Ending::command_exited && value == 0; }

@@ -44,10 +44,10 @@ class Controller {
   std::vector<core::RunInput> read();
   /// Whether the guard has reported leftover processes since the last call.
   bool take_leftover_report() { return std::exchange(leftovers_reported_, false); }
-  /// The leftover or unkillable processes that were last reported.
-  const std::vector<pid_t>& survivors() const { return survivors_; }
+  /// The leftover processes, steps or unkillable processes that were reported since the last call.
+  std::vector<pid_t> take_survivors() { return std::exchange(survivors_, {}); }
   /// After ProcessesEnded, the first few processes that have left COMMAND's session and still run.
-  const std::vector<pid_t>& daemons() const { return daemons_; }
+  std::vector<pid_t> take_daemons() { return std::exchange(daemons_, {}); }
 
   /// COMMAND was not started because it could not be moved to its cgroup.
   bool cgroup_refused() const { return cgroup_refused_; }
@@ -62,7 +62,9 @@ class Controller {
   void publish(const core::Publish& request, TimePoint now);
   void stop(const core::StopTree& request);
   void forward(const core::Forward& request);
-  void adopt_descendants() { send({.type = Request::Type::adopt_descendants}); }
+  void record_descendants(const core::RecordDescendants& request) {
+    send({.type = Request::Type::record_descendants, .number = request.adopts ? 1 : 0});
+  }
   void end_leftovers() { send({.type = Request::Type::end_leftovers}); }
   /// Call after CommandEnded, once the signals that preceded it have been forwarded.
   void acknowledge_exit();

@@ -21,6 +21,7 @@ namespace {
 /// polled. The interval starts short, because most exit within milliseconds.
 constexpr Duration kMinPollInterval = Duration::milliseconds(1);
 constexpr Duration kMaxPollInterval = Duration::milliseconds(500);
+constexpr Duration kStepPollInterval = Duration::milliseconds(250);
 
 /// Switches to real-time priority if permitted, or else to the lowest nice value. A fair CPU share
 /// cannot stop a fork storm on a busy host, and with autogroups the nice value does not raise it.
@@ -72,6 +73,34 @@ void Enforcer::tick(TimePoint now, const core::Deadlines& deadlines) {
 
   feed(now, core::GuardTick{deadlines});
   if (poll_at_ <= now) update_status(now);
+  if (steps_expire_at_ <= now) refresh_steps(now);
+}
+
+void Enforcer::poll_steps(TimePoint now) {
+  polls_steps_ = true;
+  steps_expire_at_ = now + kStepPollInterval;
+}
+
+void Enforcer::record_descendants(TimePoint now, const core::RecordDescendants& request) {
+  if (request.adopts) {
+    tree_.adopt_descendants();
+  } else {
+    tree_.add_steps();
+  }
+
+  // Keep the record while the signal takes effect, which can make orphans of the steps.
+  steps_expire_at_ = now + core::kSignalWindow;
+}
+
+void Enforcer::refresh_steps(TimePoint now) {
+  steps_expire_at_ = TimePoint::never();
+  const bool is_guarding = sequence_.state() == core::StopSequence::State::guarding;
+  if (!is_guarding || exit_reported_) return;
+  if (!polls_steps_) return tree_.forget_steps();
+
+  tree_.refresh_steps();
+  // Listing a large tree is slow, so it may use only 1% of the time.
+  steps_expire_at_ = now + std::max(kStepPollInterval, (os::boot_now() - now) * 100);
 }
 
 void Enforcer::finish_if_ended(TimePoint now) {
@@ -90,6 +119,8 @@ void Enforcer::on_children(TimePoint now) {
 }
 
 void Enforcer::forward(TimePoint now, const core::Forward& request) {
+  if (is_watching()) return;
+
   const os::Scope scope = scope_of(request.to);
   const bool is_stop_signal = request.signal == stop_signal_;
   const bool may_stop = is_stop_signal || core::requests_termination(request.signal);
@@ -133,7 +164,7 @@ void Enforcer::feed(TimePoint now, const core::StopInput& input) {
   for (const core::StopEffect effect : sequence_.step(now, input)) {
     switch (effect) {
       case core::StopEffect::report_leftovers:
-        listener_({.type = Event::Type::leftovers, .pids = list_alive(true)});
+        listener_({.type = Event::Type::leftovers, .pids = list_alive(os::TreePart::session)});
         break;
       case core::StopEffect::kill_session:
         signaler_.signal(SIGKILL, os::Scope::session);
@@ -161,10 +192,18 @@ void Enforcer::feed(TimePoint now, const core::StopInput& input) {
         break;
       case core::StopEffect::report_max_run:
         listener_({.type = Event::Type::max_run});
+        tree_.add_steps();
         break;
-      case core::StopEffect::report_unkillable:
-        listener_(
-            {.type = Event::Type::unkillable, .pids = list_alive(sequence_.ends_session_only())});
+      case core::StopEffect::report_unkillable: {
+        const auto part = sequence_.ends_session_only() ? os::TreePart::session : os::TreePart::all;
+        listener_({.type = Event::Type::unkillable,
+                   .number = is_watching() ? 1 : 0,
+                   .pids = list_alive(part)});
+        break;
+      }
+      case core::StopEffect::report_steps:
+        report_daemons();
+        listener_({.type = Event::Type::steps, .pids = list_alive(os::TreePart::steps)});
         break;
       case core::StopEffect::finish:
         if (only_daemons_left_) report_daemons();
@@ -185,9 +224,9 @@ void Enforcer::report_exit() {
 }
 
 void Enforcer::report_daemons() {
-  Event::Pids pids = list_alive(false);
+  Event::Pids pids = list_alive(os::TreePart::all);
   // List again if none was found: a daemon is missed while it is reparented after its second fork.
-  if (pids.front() == 0) pids = list_alive(false);
+  if (pids.front() == 0) pids = list_alive(os::TreePart::all);
   if (pids.front() != 0) listener_({.type = Event::Type::daemons, .pids = pids});
 }
 
@@ -204,7 +243,8 @@ core::TreeStatus Enforcer::reap() {
   // Wait for the cgroup too, which becomes empty slightly after its last process can be reaped.
   return {.main_ended = status.main_ended,
           .session_empty = status.session_empty,
-          .tree_empty = status.tree_empty && (cgroup_ == nullptr || cgroup_->empty())};
+          .tree_empty = status.tree_empty && (cgroup_ == nullptr || cgroup_->empty()),
+          .has_steps = status.has_steps};
 }
 
 void Enforcer::schedule_poll(TimePoint now, const core::TreeStatus& status) {
@@ -219,6 +259,8 @@ void Enforcer::schedule_poll(TimePoint now, const core::TreeStatus& status) {
 void Enforcer::update_status(TimePoint now) {
   const core::TreeStatus status = reap();
   schedule_poll(now, status);
+  if (is_watching()) return feed(now, status);
+
   if (!status.session_empty) complete_forwarded_stop(status);
   if (!status.tree_empty) stop_daemons_for_outer_run(now);
 
@@ -226,10 +268,10 @@ void Enforcer::update_status(TimePoint now) {
   feed(now, status);
 }
 
-Event::Pids Enforcer::list_alive(bool session_only) {
+Event::Pids Enforcer::list_alive(os::TreePart part) {
   Event::Pids pids{};
-  std::size_t used = tree_.list_alive(pids.data(), pids.size(), session_only);
-  if (cgroup_ == nullptr || session_only) return pids;
+  std::size_t used = tree_.list_alive(pids.data(), pids.size(), part);
+  if (cgroup_ == nullptr || part != os::TreePart::all) return pids;
 
   Event::Pids members{};
   const std::size_t found = cgroup_->members(members.data(), members.size());
@@ -240,7 +282,7 @@ Event::Pids Enforcer::list_alive(bool session_only) {
 }
 
 TimePoint Enforcer::wakeup(const core::Deadlines& deadlines) const {
-  return std::min(sequence_.wakeup(deadlines), poll_at_);
+  return std::min({sequence_.wakeup(deadlines), poll_at_, steps_expire_at_});
 }
 
 }  // namespace redlock::guard

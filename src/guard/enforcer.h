@@ -37,14 +37,18 @@ class Enforcer {
   void wait_for_daemons() { waits_for_daemons_ = true; }
   /// Checks the processes now. Call it before a stop, which must not affect a job that has ended.
   void finish_if_ended(TimePoint now);
-  /// Call before forwarding a termination signal: see os::ProcessTree::adopt_descendants().
-  void adopt_descendants() { tree_.adopt_descendants(); }
+  /// Keeps the record of the steps current. In a shared process group, a signal can end COMMAND
+  /// before the runner's request arrives, and no event tells that a process has left the session.
+  void poll_steps(TimePoint now);
+  void record_descendants(TimePoint now, const core::RecordDescendants& request);
   void forward(TimePoint now, const core::Forward& request);
 
   TimePoint wakeup(const core::Deadlines& deadlines) const;
   bool finished() const { return sequence_.state() == core::StopSequence::State::over; }
 
  private:
+  bool is_watching() const { return sequence_.state() == core::StopSequence::State::watching; }
+  void refresh_steps(TimePoint now);
   void stop_daemons_for_outer_run(TimePoint now);
   void complete_forwarded_stop(const core::TreeStatus& status);
   void report_exit();
@@ -52,7 +56,7 @@ class Enforcer {
   core::TreeStatus reap();
   void schedule_poll(TimePoint now, const core::TreeStatus& status);
   void update_status(TimePoint now);
-  Event::Pids list_alive(bool session_only);
+  Event::Pids list_alive(os::TreePart part);
 
   os::ProcessTree tree_;
   os::TreeSignaler signaler_;
@@ -68,6 +72,9 @@ class Enforcer {
   bool only_daemons_left_ = false;
   TimePoint poll_at_ = TimePoint::never();
   Duration poll_interval_;
+  bool polls_steps_ = false;
+  /// When the recorded steps are out of date, because some of them may have become daemons.
+  TimePoint steps_expire_at_ = TimePoint::never();
 };
 
 }  // namespace redlock::guard

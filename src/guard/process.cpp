@@ -21,6 +21,7 @@
 #include "os/child_process.h"
 #include "os/clock.h"
 #include "os/descriptors.h"
+#include "os/process_title.h"
 #include "os/procfs.h"
 #include "os/spawn.h"
 
@@ -33,13 +34,6 @@ constexpr Duration kSetupDelay = Duration::milliseconds(20);
 
 void lock_memory() {
   static_cast<void>(::mlockall(MCL_CURRENT | MCL_ONFAULT));
-}
-
-/// Replaces the command line that ps shows.
-void set_process_title(std::span<char> arguments) {
-  if (arguments.empty()) return;
-  std::fill(arguments.begin(), arguments.end(), '\0');
-  std::copy_n(kProcessName, std::min(sizeof kProcessName, arguments.size()) - 1, arguments.begin());
 }
 
 class Process {
@@ -65,7 +59,7 @@ class Process {
   core::Deadlines deadlines() const;
   core::Deadlines timer_deadlines() const;
   void send(Event message);
-  void report(const Event& event);
+  void report(Event event);
   void report_stop_change(const Event& event);
   void wake_runner();
   void keep_waking_runner();
@@ -96,11 +90,13 @@ void Process::run(const ExecArguments& command) {
     // The Enforcer is static, because its lists are large and the stack may be small (ulimit -s).
     alignas(Enforcer) static std::array<std::byte, sizeof(Enforcer)> memory;
     const core::StopSequence sequence(spec_.kill_after, spec_.kill_margin + core::kKillTimeout,
-                                      spec_.leftover, os::boot_now() + spec_.max_run);
+                                      spec_.leftover, os::boot_now() + spec_.max_run,
+                                      spec_.may_watch);
     const auto listener = [this](const Event& event) { report(event); };
     auto* const enforcer = new (memory.data())
         Enforcer(tree, spec_.stop_signal, sequence, listener, spec_.cgroup, spec_.kill_margin);
     if (spec_.signal_stops_daemons) enforcer->wait_for_daemons();
+    if (spec_.polls_steps) enforcer->poll_steps(os::boot_now());
 
     detach();
     setup_at_ = os::boot_now() + kSetupDelay;
@@ -194,7 +190,7 @@ void Process::detach() {
 
 void Process::deferred_setup() {
   setup_at_ = TimePoint::never();
-  set_process_title(spec_.arguments);
+  os::set_process_title(spec_.arguments, kProcessName);
   // Lock the memory if permitted. Otherwise the guard is only slower under memory pressure.
   if (os::is_seccomp_safe(lock_memory)) lock_memory();
 }
@@ -245,8 +241,8 @@ void Process::read_runner(Enforcer& enforcer, TimePoint now) {
       case Request::Type::signal:
         enforcer.forward(now, {.signal = message.number, .to = message.to});
         break;
-      case Request::Type::adopt_descendants:
-        enforcer.adopt_descendants();
+      case Request::Type::record_descendants:
+        enforcer.record_descendants(now, {.adopts = message.number != 0});
         break;
       case Request::Type::end_leftovers:
         enforcer.feed(now, core::EndLeftovers{});
@@ -291,7 +287,7 @@ void Process::send(Event message) {
   }
 }
 
-void Process::report(const Event& event) {
+void Process::report(Event event) {
   if (event.type == Event::Type::stop_changed) return report_stop_change(event);
   // COMMAND is no longer stopped once it has ended, but waitid(2) then reports only the end.
   // After the stop deadline the runner stays suspended, so that `fg` reports the lost lease.
@@ -300,6 +296,14 @@ void Process::report(const Event& event) {
   if (has_ended && page_.stopped_by.load() != 0 && !page_.stop_deadline_passed.load())
     report_stop_change({.type = Event::Type::stop_changed});
   if (event.type == Event::Type::stop_deadline) page_.stop_deadline_passed.store(true);
+
+  // send() adds the time after this check. A signal that has preceded the end is therefore either
+  // pending now, or was read before that time.
+  const bool is_end = event.type == Event::Type::finished || event.type == Event::Type::steps;
+  if (is_end && spec_.checks_pending_signals) {
+    const auto pending = os::pending_signals_of(runner_).value_or(os::kTerminationSignals);
+    event.number = (pending & os::kTerminationSignals) != 0 ? 1 : 0;
+  }
   send(event);
 }
 

@@ -46,13 +46,13 @@ struct SharedPage {
 /// A message from the runner to the guard.
 struct Request {
   enum class Type {
-    start,              ///< start COMMAND; number: its process group, or 0 for the guard's
-    signal,             ///< send the signal `number` to the recipient `to`
-    adopt_descendants,  ///< see os::ProcessTree::adopt_descendants()
-    end_leftovers,      ///< terminate leftover processes
-    stop,               ///< time: kill deadline
-    exit_seen,          ///< the signals that preceded COMMAND's exit have been forwarded
-    wake,               ///< the page holds an earlier deadline
+    start,               ///< start COMMAND; number: its process group, or 0 for the guard's
+    signal,              ///< send the signal `number` to the recipient `to`
+    record_descendants,  ///< number: core::RecordDescendants::adopts
+    end_leftovers,       ///< terminate leftover processes
+    stop,                ///< time: kill deadline
+    exit_seen,           ///< the signals that preceded COMMAND's exit have been forwarded
+    wake,                ///< the page holds an earlier deadline
   };
   Type type = Type::wake;
   int number = 0;
@@ -77,8 +77,9 @@ struct Event {
     daemons,         ///< pids: processes that have left the session and outlive it
     stop_deadline,   ///< SharedPage::stop_at has passed
     max_run,         ///< Spec::max_run has passed
-    unkillable,      ///< pids: processes that survived SIGKILL
-    finished,        ///< the session has ended and the guard is about to exit
+    unkillable,      ///< pids: processes that survived SIGKILL; number: 1 if they are watched
+    steps,           ///< like `finished`, but the guard watches the steps `pids`
+    finished,        ///< the guard is about to exit; number: see Spec::checks_pending_signals
   };
   /// The first 8 process IDs of a list; unused entries are 0.
   using Pids = std::array<pid_t, 8>;
@@ -117,6 +118,11 @@ struct Spec {
   /// not survive one failed renewal.
   Duration max_kill_lead_time;
   core::Leftover leftover = core::Leftover::wait;
+  /// See core::StopSequence and Enforcer::poll_steps().
+  bool may_watch = false;
+  bool polls_steps = false;
+  /// The last event has the number 1 for core::ProcessesEnded::had_pending_signal.
+  bool checks_pending_signals = false;
 };
 
 struct Link {

@@ -4,8 +4,6 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include <algorithm>
-
 #include "base/assert.h"
 #include "os/procfs.h"
 #include "os/reaping.h"
@@ -72,21 +70,16 @@ bool CommandProcess::is_in_session(pid_t pid) const {
   const pid_t session = ::getsid(pid);
   if (session == session_ || (!is_reaped_ && session == ::getsid(pid_))) return true;
 
-  const bool is_adopted = session > 0 && std::ranges::count(adopted_sessions_, session) > 0;
   // An adopted session counts only after COMMAND's exit; until then COMMAND has to end it.
-  if (is_adopted && has_ended()) return true;
+  if (adopted_sessions_.contains(session) && has_ended()) return true;
 
   return has_name(pid, member_name_);
 }
 
 void CommandProcess::adopt_session_of(pid_t pid) {
-  const auto unused = std::ranges::find(adopted_sessions_, 0);
-  if (unused == adopted_sessions_.end()) return;
-
   const pid_t session = ::getsid(pid);
-  const bool is_known =
-      session <= 0 || session == session_ || std::ranges::count(adopted_sessions_, session) > 0;
-  if (!is_known && descends_from(pid, pid_)) *unused = session;
+  if (session != session_ && adopted_sessions_.accepts(session) && descends_from(pid, pid_))
+    adopted_sessions_.add(session);
 }
 
 }  // namespace redlock::os

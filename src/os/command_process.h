@@ -7,8 +7,9 @@
 
 #include <sys/types.h>
 
-#include <array>
 #include <optional>
+
+#include "os/session_set.h"
 
 namespace redlock::os {
 
@@ -51,7 +52,6 @@ class CommandProcess {
   /// Whether `pid` counts as part of COMMAND's session.
   bool is_in_session(pid_t pid) const;
   /// Makes the session of `pid` count as COMMAND's once that has exited, if `pid` descends from it.
-  /// Only the first 16 sessions are recorded.
   void adopt_session_of(pid_t pid);
 
  private:
@@ -62,8 +62,7 @@ class CommandProcess {
   const char* const member_name_;
   bool is_reaped_;
   std::optional<ChildExit> exit_;
-  /// Unused entries are 0.
-  std::array<pid_t, 16> adopted_sessions_{};
+  SessionSet adopted_sessions_;
 };
 
 }  // namespace redlock::os

@@ -1,5 +1,7 @@
 #include "os/process_tree.h"
 
+#include <unistd.h>
+
 #include <cerrno>
 #include <cstdint>
 
@@ -15,6 +17,43 @@ ProcessTree::ProcessTree(const TreeSpec& spec)
 void ProcessTree::adopt_descendants() {
   list_.list_all();
   for (const ListedProcess& process : list_.processes()) command_.adopt_session_of(process.pid);
+}
+
+void ProcessTree::refresh_steps() {
+  SessionSet steps;
+  list_steps(steps);
+
+  // If COMMAND has exited during the listing, its steps have looked like daemons.
+  command_.poll_exit();
+  if (!command_.has_ended()) steps_ = steps;
+}
+
+void ProcessTree::list_steps(SessionSet& steps) {
+  list_.list_all();
+  for (const ListedProcess& process : list_.processes()) {
+    const pid_t session = ::getsid(process.pid);
+    if (session != command_.initial_session() && steps.accepts(session) && !is_daemon(process))
+      steps.add(session);
+  }
+}
+
+/// The guard of a nested run, which leads a session, adopts the orphans of that run.
+bool ProcessTree::is_daemon(const ListedProcess& process) const {
+  const auto is_nested_guard = [this](pid_t pid) {
+    return ::getsid(pid) == pid &&
+           (has_name(pid, spec_.guard_name) || has_name(pid, spec_.member_name));
+  };
+
+  for (const ListedProcess* next = &process; next != nullptr; next = next->parent) {
+    if (next->pid == command_.pid() || ::getsid(next->pid) == command_.initial_session()) continue;
+    if (next->parent == nullptr || is_nested_guard(next->parent->pid)) return true;
+  }
+  return false;
+}
+
+bool ProcessTree::is_in(TreePart part, pid_t pid) const {
+  if (part == TreePart::session) return command_.is_in_session(pid);
+  return part == TreePart::all || steps_.contains(::getsid(pid));
 }
 
 TreeStatus ProcessTree::tree_status() {
@@ -43,7 +82,9 @@ TreeStatus ProcessTree::tree_status() {
     if (has_child && command_.is_reaped()) return status;
   }
 
-  status.session_empty = !is_session_alive() && was_readable();
+  status.session_empty = !is_alive(TreePart::session) && was_readable();
+  if (status.session_empty && !steps_.empty())
+    status.has_steps = is_alive(TreePart::steps) || !was_readable();
   return status;
 }
 
@@ -60,13 +101,13 @@ bool ProcessTree::only_foreign_children_left() {
   return true;
 }
 
-/// Whether one listing finds the session empty. A child of this process that has only just
+/// Whether one listing finds `part` empty. A child of this process that has only just
 /// exited counts as alive, because the listing may have missed its own children.
-bool ProcessTree::lists_empty_session() {
+bool ProcessTree::lists_empty(TreePart part) {
   bool found = false;
   const bool complete = list_.list_living_children([&](pid_t child) {
     // Ask before reaping, because the session of a reaped process is unknown.
-    const bool is_member = !found && command_.is_in_session(child);
+    const bool is_member = !found && is_in(part, child);
     const bool reaped = reap_if_exited(child);
     if (is_member && reaped) found = true;
     return reaped;
@@ -74,31 +115,30 @@ bool ProcessTree::lists_empty_session() {
 
   list_.walk([&](const ListedProcess& process) {
     const bool is_orphan = process.parent == nullptr && process.pid != command_.pid();
-    if (command_.is_in_session(process.pid) && (is_orphan || process.is_alive())) found = true;
+    if (is_in(part, process.pid) && (is_orphan || process.is_alive())) found = true;
     return !found;
   });
   return complete && !found;
 }
 
-/// Whether any process of the session is alive. A listing misses a process that is reparented
+/// Whether any process of `part` is alive. A listing misses a process that is reparented
 /// concurrently, so false requires several empty listings. Their number is bounded, because
 /// processes that have left the session may fork indefinitely.
-bool ProcessTree::is_session_alive() {
+bool ProcessTree::is_alive(TreePart part) {
   constexpr int kListings = 3;
   for (int listing = 0; listing < kListings; ++listing) {
-    if (!lists_empty_session()) return true;
+    if (!lists_empty(part)) return true;
   }
   return false;
 }
 
-std::size_t ProcessTree::list_alive(pid_t* pids, std::size_t capacity, bool session_only) {
+std::size_t ProcessTree::list_alive(pid_t* pids, std::size_t capacity, TreePart part) {
   list_.list_all();
 
   std::size_t written = 0;
   for (const ListedProcess& process : list_.processes()) {
     if (written == capacity) break;
-    if (session_only && !command_.is_in_session(process.pid)) continue;
-    if (process.is_alive()) pids[written++] = process.pid;
+    if (is_in(part, process.pid) && process.is_alive()) pids[written++] = process.pid;
   }
   return written;
 }

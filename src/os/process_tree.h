@@ -1,6 +1,10 @@
 // COMMAND's tree, and the decision whether it or its session has ended. os/tree_signaler.h sends
 // signals to it. ProcessTree does not allocate, so it works under memory pressure.
 //
+// A *daemon* is an orphan that has left COMMAND's session, or a descendant of one. Any other
+// process in another session is a *step*, as under `su -c`. A step becomes an orphan if its parent
+// dies, so the two can be distinguished only by a record from before that.
+//
 // Invariant: processes that cannot be listed count as alive.
 #pragma once
 
@@ -12,6 +16,7 @@
 #include "os/foreign_children.h"
 #include "os/process_list.h"
 #include "os/procfs.h"
+#include "os/session_set.h"
 
 namespace redlock::os {
 
@@ -36,7 +41,11 @@ struct TreeStatus {
   bool session_empty = false;
   /// No live descendant remains.
   bool tree_empty = false;
+  /// The session is empty, but a live process remains in the session of a recorded step.
+  bool has_steps = false;
 };
+
+enum class TreePart { session, steps, all };
 
 class ProcessTree {
  public:
@@ -54,19 +63,28 @@ class ProcessTree {
   /// Records the sessions of COMMAND's current descendants. They count as part of its session once
   /// COMMAND has exited.
   void adopt_descendants();
+  /// Adds the current steps to the recorded ones. That has no effect on the recipients of a signal.
+  void add_steps() { list_steps(steps_); }
+  /// Replaces the recorded steps with the current ones, unless COMMAND has ended.
+  void refresh_steps();
+  void forget_steps() { steps_ = {}; }
   /// Reaps exited processes, polls COMMAND's exit, and reports what remains.
   TreeStatus tree_status();
   /// Writes up to `capacity` PIDs of live processes and returns their number.
-  std::size_t list_alive(pid_t* pids, std::size_t capacity, bool session_only = false);
+  std::size_t list_alive(pid_t* pids, std::size_t capacity, TreePart part = TreePart::all);
 
  private:
   bool only_foreign_children_left();
-  bool lists_empty_session();
-  bool is_session_alive();
+  void list_steps(SessionSet& steps);
+  bool is_daemon(const ListedProcess& process) const;
+  bool is_in(TreePart part, pid_t pid) const;
+  bool lists_empty(TreePart part);
+  bool is_alive(TreePart part);
 
   const TreeSpec spec_;
   CommandProcess command_;
   ProcessList list_;
+  SessionSet steps_;
 };
 
 }  // namespace redlock::os

@@ -253,13 +253,13 @@ bool waits_for_child(pid_t pid) {
          std::strstr(text.data(), "sigsuspend") != nullptr;
 }
 
-std::uint64_t pending_signals_of(pid_t pid) {
+std::optional<std::uint64_t> pending_signals_of(pid_t pid) {
   constexpr std::string_view kLabel = "\nShdPnd:\t";
   std::array<char, 4096> text;
   const std::size_t length = read_process_file(pid, "status", text.data(), text.size());
   const std::string_view all(text.data(), length);
   const std::size_t label = all.find(kLabel);
-  if (label == std::string_view::npos) return 0;
+  if (label == std::string_view::npos) return std::nullopt;
 
   std::uint64_t bits = 0;
   std::from_chars(all.data() + label + kLabel.size(), all.data() + all.size(), bits, 16);

@@ -10,6 +10,7 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 
 #include "base/text.h"
 #include "base/unique_fd.h"
@@ -118,8 +119,9 @@ bool descends_from(pid_t pid, pid_t ancestor);
 /// Whether the process is blocked waiting for a child; true if unknown.
 bool waits_for_child(pid_t pid);
 
-/// The pending process-directed signals of `pid`, in the format of pending_signals(); 0 if unknown.
-std::uint64_t pending_signals_of(pid_t pid);
+/// The pending process-directed signals of `pid`, in the format of pending_signals(); nullopt if
+/// unknown.
+std::optional<std::uint64_t> pending_signals_of(pid_t pid);
 
 /// Writes the process's name (at most 15 bytes and a NUL) to `name`.
 void process_name(pid_t pid, char (&name)[16]);

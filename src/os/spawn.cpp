@@ -46,7 +46,7 @@ void arm_exec_timeout(std::int64_t kill_at_ns) {
   // the fork are pending in both. Read the parent's set first, so that a signal arriving between
   // the two reads is not counted as missed.
   if (spec.missed != nullptr) {
-    const std::uint64_t parents = pending_signals_of(parent);
+    const std::uint64_t parents = pending_signals_of(parent).value_or(0);
     *spec.missed |= parents & ~pending_signals();
   }
 

@@ -24,8 +24,9 @@ void CommandLogger::on(const core::Started&, TimePoint) {
 }
 
 void CommandLogger::on(const core::SignalArrived& signal, TimePoint) {
-  if (!signal.from_kernel && !signal.from_tree && !command_status_)
-    received_signal_ = signal.number;
+  if (signal.from_tree || command_status_) return;
+  if (!signal.from_kernel) received_signal_ = signal.number;
+  if (core::requests_termination(signal.number)) was_told_to_stop_ = true;
 }
 
 void CommandLogger::on(const core::Forward& forward, TimePoint) {
@@ -84,6 +85,8 @@ void CommandLogger::on(const core::Finish& finish, TimePoint) {
     const std::string where =
         failed_cgroup_.empty() ? "" : fmt::format(" in cgroup '{}'", failed_cgroup_);
     log_.error(fmt::format("cannot start '{}'{}: {}", command, where, ::strerror(verdict.value)));
+  } else if (verdict.ending == core::Ending::command_killed && verdict.forwarded_signal != 0) {
+    log_stopped_attempt(verdict.value);
   } else if (has_signal) {
     log_signal(verdict);
   } else if (servers_failed && config_.lock.on_error == config::OnError::run &&
@@ -122,13 +125,23 @@ void CommandLogger::log_signal(const core::Verdict& verdict) {
   log_.write(expected ? LogLevel::info : LogLevel::error, text);
 }
 
+void CommandLogger::log_stopped_attempt(int signal) {
+  const std::string name = os::signal_name(signal);
+  const std::string event = was_told_to_stop_ ? "exited with status 0 after " + name
+                                              : "had already exited with status 0, but " + name +
+                                                    " arrived while its leftover processes ran";
+  log_.error(fmt::format(
+      "COMMAND {}; the attempt counts as failed, because the work may be incomplete", event));
+}
+
 void CommandLogger::on_leftovers(const std::vector<pid_t>& pids) {
   log_.warning(leftover_text(pids, config_.tree.leftover, forwarded_termination_));
 }
 
 /// Logs the daemons that outlive COMMAND, only at info level: many jobs start one on purpose.
 void CommandLogger::on_daemons(const std::vector<pid_t>& pids) {
-  if (pids.empty() || !log_.is_enabled(LogLevel::info)) return;
+  const bool is_watching = run_.supervision().state() == core::Supervision::State::watching;
+  if (pids.empty() || is_watching || !log_.is_enabled(LogLevel::info)) return;
   log_.info(
       fmt::format("COMMAND has ended, but daemonized processes keep running without the lock: {}; "
                   "if they need it, run them in the foreground",

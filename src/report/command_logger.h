@@ -43,6 +43,7 @@ class CommandLogger {
 
  private:
   void log_signal(const core::Verdict& verdict);
+  void log_stopped_attempt(int signal);
 
   const config::Config& config_;
   const core::Run& run_;
@@ -53,6 +54,8 @@ class CommandLogger {
   int received_signal_ = 0;
   /// The last TERM, INT or QUIT that was forwarded to COMMAND, or 0.
   int forwarded_termination_ = 0;
+  /// A TERM, INT or QUIT from outside the tree has arrived while COMMAND ran.
+  bool was_told_to_stop_ = false;
   bool size_logged_ = false;
   /// The cgroup that COMMAND could not be moved to, if any.
   std::string failed_cgroup_;

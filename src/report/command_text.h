@@ -18,7 +18,8 @@ std::string list_processes(const std::vector<pid_t>& pids);
 /// was forwarded to COMMAND, or 0.
 std::string leftover_text(const std::vector<pid_t>& pids, core::Leftover policy, int signal);
 
-std::string unkillable_hint(const std::vector<pid_t>& pids);
+/// Why these processes have survived SIGKILL, starting with "; "; empty if that is unknown.
+const char* unkillable_hint(const std::vector<pid_t>& pids);
 
 /// The message for an exec that failed with the errno `error`. It begins with the likely cause if
 /// NAME may have been omitted, and hides the value if COMMAND is VARIABLE=VALUE.

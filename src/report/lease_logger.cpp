@@ -30,7 +30,8 @@ std::string lost_key_text(core::Loss why, const LockKey& key) {
   if (why == core::Loss::foreign)
     return fmt::format("another client holds the key '{}' now", key.get());
   return fmt::format(
-      "either --break was used, or the key '{}' was deleted, or the server restarted without it",
+      "either --break was used, or the key '{}' was deleted or evicted, or the server restarted "
+      "without it",
       key.get());
 }
 
@@ -90,8 +91,8 @@ void LeaseLogger::on(const core::KillGuard&, TimePoint now) {
 
 void LeaseLogger::on(const core::GuardDied&, TimePoint) {
   if (std::exchange(loss_logged_, true)) return;
-  log_or_defer(
-      "lease abandoned: the guard process was killed; killing COMMAND and all its descendants");
+  log_or_defer(fmt::format("lease abandoned: the guard process was killed{}",
+                           has_watched_ ? "" : "; killing COMMAND and all its descendants"));
 }
 
 void LeaseLogger::on(const core::Send& send, TimePoint now) {
@@ -133,13 +134,31 @@ void LeaseLogger::on(const core::Finish&, TimePoint) {
   if (!deferred_error_.empty()) log_.error(deferred_error_);
 }
 
-void LeaseLogger::on_survivors(const std::vector<pid_t>& pids) {
-  loss_logged_ = true;  // suppresses later messages about a lost lease
+void LeaseLogger::on_work_remains(const core::WorkRemains& work, const std::vector<pid_t>& pids) {
   const std::string processes = pids.empty() ? "all processes of COMMAND" : list_processes(pids);
-  log_.error(fmt::format(
-      "could not kill {}; the lock is not released and expires automatically within {}: {}",
-      processes, format_duration(expires_within(config_.lock, granted_at_, os::boot_now())),
-      unkillable_hint(pids)));
+  const std::string wait = fmt::format(
+      "holding the lock until they exit, or until redlock-run (pid {}) gets TERM", ::getpid());
+  has_watched_ = has_watched_ || work.is_awaited;
+
+  if (work.is_unkillable && work.is_awaited) {
+    log_.error(fmt::format("could not kill {}; {}{}", processes, wait, unkillable_hint(pids)));
+  } else if (work.is_unkillable) {
+    loss_logged_ = true;  // suppresses later messages about a lost lease
+    log_.error(fmt::format(
+        "could not kill {}; the lock is not released and expires automatically within {}: make "
+        "sure that they exit before then{}",
+        processes, format_duration(expires_within(config_.lock, granted_at_, os::boot_now())),
+        unkillable_hint(pids)));
+  } else if (work.is_awaited) {
+    log_.warning(
+        fmt::format("a signal has ended COMMAND, but processes that it started still run{}; {}",
+                    pids.empty() ? "" : ": " + processes, wait));
+  } else {
+    log_.error(fmt::format(
+        "no longer waiting for the processes that COMMAND has started{}; they keep running without "
+        "the lock, so stop them before the next run",
+        run_.supervision().max_run_reached() ? " (--max-run)" : ""));
+  }
 }
 
 void LeaseLogger::tick(TimePoint now) {
@@ -183,22 +202,17 @@ void LeaseLogger::log_lost(core::Loss why, TimePoint now) {
 
   // The guard's report of a loss precedes the Tick that would reveal a stall.
   stall_.on_timer(now);
-  const char* consequence = "stopping COMMAND";
-  if (config_.lock.on_lost == config::OnLost::warn) {
-    consequence = "COMMAND keeps running, and other hosts may start it (--on-lost warn)";
+  const char* consequence = "; stopping COMMAND";
+  if (has_watched_) {
+    consequence = "";
+  } else if (config_.lock.on_lost == config::OnLost::warn) {
+    consequence = "; COMMAND keeps running, and other hosts may start it (--on-lost warn)";
   } else if (why == core::Loss::expired) {
-    consequence = "stopping COMMAND before another client can acquire the lock";
+    consequence = "; stopping COMMAND before another client can acquire the lock";
   }
 
   const std::string reasons = reasons_.of_renewal(now, stall_.last_stall());
-  std::string text = fmt::format("lease lost: {}; {}", loss_text(why, reasons), consequence);
-  const bool is_outage = why == core::Loss::expired && !suspended_ && !reasons.empty();
-  if (is_outage && config_.lock.auto_timing) {
-    text += fmt::format("; with --ttl auto, this job survives an outage of {}",
-                        format_duration(core::tolerated_outage(*config_.lock.auto_timing)));
-  }
-
-  log_or_defer(std::move(text));
+  log_or_defer(fmt::format("lease lost: {}{}", loss_text(why, reasons), consequence));
 }
 
 void LeaseLogger::log_or_defer(std::string text) {

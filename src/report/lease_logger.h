@@ -41,8 +41,8 @@ class LeaseLogger {
   void on(const core::Send& send, TimePoint now);
   void on(const core::Released& released, TimePoint now);
   void on(const core::Finish&, TimePoint);
-  /// These processes could not be killed, so the lock is not released; `pids` is empty if unknown.
-  void on_survivors(const std::vector<pid_t>& pids);
+  /// `pids` is empty if they are unknown, or were passed before.
+  void on_work_remains(const core::WorkRemains& work, const std::vector<pid_t>& pids);
 
   /// Logs unavailable servers and a slow release.
   void tick(TimePoint now);
@@ -69,6 +69,8 @@ class LeaseLogger {
   /// The runner was suspended and has not renewed the lease since.
   bool suspended_ = false;
   bool loss_logged_ = false;
+  /// The run has kept the lease for processes that it does not stop.
+  bool has_watched_ = false;
   /// An error to log at the end of the run, because a full-screen COMMAND would erase it now.
   std::string deferred_error_;
   bool releasing_ = false;

@@ -24,6 +24,7 @@
 #include "os/cgroup.h"
 #include "os/event_loop.h"
 #include "os/foreign_children.h"
+#include "os/group_witness.h"
 #include "os/signals.h"
 #include "os/terminal.h"
 #include "redis/dns_and_password_lookups.h"
@@ -77,6 +78,7 @@ class Runtime {
   void feed_termination_signals();
   void feed_signals();
   bool command_received(const os::Signal& signal) const;
+  bool may_be_from_tree(const os::Signal& signal) const;
   TimePoint wakeup() const;
   void perform(const core::RunEffect& effect);
   void suspend_self(int signal);
@@ -114,6 +116,7 @@ class Runtime {
   /// The user name for the token; empty without --note.
   const std::string user_;
   const guard::Spec guard_spec_;
+  std::optional<os::GroupWitness> witness_;
   std::unique_ptr<guard::Controller> guard_;
   /// The runner was continued after a suspension, and the core has not been notified yet.
   bool resumed_ = false;

@@ -63,7 +63,7 @@ class ServiceManager {
   const bool outlives_lease_;
   bool ready_ = false;
   bool unlocked_ = false;
-  /// STOPPING=1 has been sent; it cannot be revoked.
+  /// STOPPING=1 has been sent, which cannot be revoked, or the run has nothing left to stop.
   bool stopping_ = false;
   TimePoint extend_timeout_at_ = TimePoint::never();
   /// When to report that COMMAND has exited.

@@ -114,7 +114,9 @@ struct ScriptValues {
       StartDetails details = lease.details;
       if (request.end) {
         details.took_ms = request.end->took.ms();
-        details.forwarded_signal = request.end->verdict.forwarded_signal;
+        const core::Verdict& verdict = request.end->verdict;
+        if (verdict.ending == core::Ending::command_exited)
+          details.forwarded_signal = verdict.forwarded_signal;
       }
       stored.token = with_details(lease.token(stored.attempt).get(), details);
     }

@@ -13,8 +13,12 @@ constexpr std::array<const char*, 12> kReplyNames = {
     "granted",        "held",   "foreign", "gone",          "below_min_uptime", "finished",
     "invalid_record", "failed", "refused", "misconfigured", "is_sentinel",      "unknown"};
 constexpr std::array<const char*, 4> kStartNames = {"start", "cancellation", "failure", "success"};
-constexpr std::array<const char*, 4> kExitNames = {"", " after a success", " after a failure",
-                                                   " because COMMAND is not executable"};
+constexpr std::array<const char*, 6> kExitNames = {"",
+                                                   " after a success",
+                                                   " after a failure",
+                                                   " because COMMAND is not executable",
+                                                   " after a stop",
+                                                   " after --max-run"};
 
 std::string describe_request(const Message& message) {
   std::string text = kOperationNames.at(static_cast<std::size_t>(message.kind));

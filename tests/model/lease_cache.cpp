@@ -1,8 +1,10 @@
 #include "model/lease_cache.h"
 
 #include <algorithm>
+#include <csignal>
 
 #include "base/assert.h"
+#include "core/supervision.h"
 #include "model/fingerprint.h"
 
 namespace redlock::model {
@@ -40,8 +42,26 @@ RecordRequest record_request_of(const core::Request& request) {
   return packed;
 }
 
+/// The result that the real Supervision stores if COMMAND exits with 0 after `events`.
+std::optional<core::RunEnd> end_after(const std::vector<core::SupervisionInput>& events) {
+  core::Supervision supervision(
+      {.timing = core::Timing::for_ttl(core::kDefaultTtl), .fails_if_stopped = true});
+  std::vector<core::SupervisionInput> inputs{
+      core::Granted{core::Attempt(1), TimePoint() + core::kDefaultTtl, FencingToken(1)},
+      core::Started{}};
+  inputs.insert(inputs.end(), events.begin(), events.end());
+  inputs.emplace_back(core::CommandEnded{});
+  for (const auto& input : inputs) static_cast<void>(supervision.step(TimePoint(), input));
+
+  return std::get<core::Release>(supervision.step(TimePoint(), core::ProcessesEnded{}).at(0)).end;
+}
+
 std::optional<core::RunEnd> end_of(Exit exit) {
   if (exit == Exit::none) return std::nullopt;
+  if (exit == Exit::stopped) return end_after({core::SignalArrived{.number = SIGTERM}});
+  if (exit == Exit::survived)
+    return end_after({core::MaxRunReached{}, core::Unkillable{.is_watched = true}});
+
   core::RunEnd end;
   end.verdict.ending =
       exit == Exit::not_executable ? core::Ending::not_executable : core::Ending::command_exited;

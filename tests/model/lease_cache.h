@@ -24,7 +24,14 @@ inline constexpr std::int64_t kNever = std::int64_t{1} << 60;
 inline constexpr const char* kOwnId = "self";
 
 /// How COMMAND ended; `none` if the run has no result.
-enum class Exit : std::uint8_t { none, success, failure, not_executable };
+enum class Exit : std::uint8_t {
+  none,
+  success,
+  failure,
+  not_executable,
+  stopped,   ///< with status 0 after TERM
+  survived,  ///< with status 0, after it could not be killed at --max-run
+};
 
 /// One input, packed for bytewise comparison.
 struct Input {

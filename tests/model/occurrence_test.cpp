@@ -41,6 +41,16 @@ TEST_CASE("one server stops every contender with a success that is stored within
   }
 }
 
+TEST_CASE("a stopped attempt uses up a start, and never makes its occurrence done") {
+  for (const std::size_t servers : {std::size_t{1}, std::size_t{kNodes}}) {
+    for (const std::uint32_t max_starts : {1U, 0U}) {
+      Rules rules = for_occurrence(with_clocks(), servers, max_starts, 2);
+      rules.stops = true;
+      check_sound("Timed: an attempt is stopped", rules);
+    }
+  }
+}
+
 TEST_CASE("a quorum limits an occurrence with any message order and expiry") {
   for (const std::uint32_t max_starts : {1U, 0U}) {
     const Rules rules = for_occurrence(without_clocks(), kNodes, max_starts, 2);

@@ -81,6 +81,8 @@ struct Rules {
   std::uint8_t crashes = 0;
   /// With an occurrence: grants after which COMMAND is declined or cannot be executed.
   std::uint8_t declines = 0;
+  /// With an occurrence: COMMAND may also exit with 0 after a stop, which is not a success.
+  bool stops = false;
   /// A run begins only after the previous one has ended, whose requests may still be in flight.
   bool sequential = false;
   std::vector<std::uint8_t> floors = {0};

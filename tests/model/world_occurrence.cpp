@@ -35,6 +35,9 @@ void World::job_actions(const State& state, std::uint8_t index, std::vector<Acti
   if (client.job == Job::running) {
     release(Exit::success);
     release(Exit::failure);
+    if (!rules_.stops) return;
+    release(Exit::stopped);
+    release(Exit::survived);
     return;
   }
   // The guard starts COMMAND only while the lease is valid.

@@ -324,6 +324,25 @@ expect 2 errors
 )");
 }
 
+/// Whether `check` is the first violation for some seed, which passes without the defects.
+bool is_detected(Plan (*plan_of)(std::uint64_t), Check check, const Defects& defects) {
+  for (std::uint64_t seed = 1; seed <= 2000; ++seed) {
+    Plan plan = plan_of(seed);
+    plan.broken = defects;
+    const Report report = run_simulation(plan);
+    if (!report.violations.empty() && report.violations[0].check == check)
+      return run_simulation(plan_of(seed)).violations.empty();
+  }
+  return false;
+}
+
+TEST_CASE("the stop checks detect a false success and an early release") {
+  CHECK(is_detected(stop_plan_from_seed, Check::false_success, {.stops_count_as_success = true}));
+  CHECK(
+      is_detected(stop_plan_from_seed, Check::false_success, {.pending_signals_are_missed = true}));
+  CHECK(is_detected(stop_plan_from_seed, Check::early_release, {.steps_are_missed = true}));
+}
+
 TEST_CASE("the report checks detect failures that no host prints") {
   const std::pair<Check, Defects> cases[] = {
       {Check::unreported, {.history_is_hidden = true}},
@@ -333,16 +352,8 @@ TEST_CASE("the report checks detect failures that no host prints") {
       {Check::false_held, {.unavailable_reported_as = core::Ending::held}},
   };
   for (const auto& [check, defects] : cases) {
-    bool detected = false;
-    for (std::uint64_t seed = 1; seed <= 2000 && !detected; ++seed) {
-      Plan plan = reporting_plan_from_seed(seed);
-      plan.broken = defects;
-      const Report report = run_simulation(plan);
-      detected = !report.violations.empty() && report.violations[0].check == check;
-      if (detected) REQUIRE(run_simulation(reporting_plan_from_seed(seed)).violations.empty());
-    }
     const std::string name = name_of(check);
-    CHECK_MESSAGE(detected, name);
+    CHECK_MESSAGE(is_detected(reporting_plan_from_seed, check, defects), name);
   }
 }
 

@@ -10,13 +10,14 @@ namespace redlock::sim {
 
 const char* name_of(Check check) {
   static constexpr const char* kNames[kChecks] = {
-      "exclusion",       "validity",   "early start",    "outlived",         "foreign key",
-      "leaked key",      "heal",       "fencing",        "pending requests", "request rate",
-      "busy loop",       "wait",       "liveness",       "false loss",       "early exit",
-      "history",         "missed run", "silent miss",    "false held",       "false outage",
-      "missed fallback", "repeated",   "start limit",    "false start",      "false done",
-      "false exhausted", "false late", "false recorded", "late skip",        "false paused",
-      "unreported"};
+      "exclusion",       "validity",      "early start",    "outlived",         "foreign key",
+      "leaked key",      "heal",          "fencing",        "pending requests", "request rate",
+      "busy loop",       "wait",          "liveness",       "false loss",       "early exit",
+      "history",         "missed run",    "silent miss",    "false held",       "false outage",
+      "missed fallback", "repeated",      "start limit",    "false start",      "false done",
+      "false exhausted", "false late",    "false recorded", "late skip",        "false paused",
+      "unreported",      "false success", "false stop",     "early release",    "needless wait",
+      "late signal"};
   return kNames[static_cast<int>(check)];
 }
 
@@ -45,6 +46,7 @@ void Checks::on_run_start(const Host& host) {
   runs_[host.index] = RunState();
   state_of(host).began = host.local();
   join_contest(host);
+  stops.on_run_start(host);
 }
 
 void Checks::granted(const Host& host) {
@@ -150,8 +152,10 @@ bool Checks::fencing_applies(const Host& host) const {
 
 void Checks::on_job_end(const Host& host, core::CommandStatus status) {
   world_.record(host.index, "job exits");
-  if (!status.signalled && status.value == 0) occurrences.on_job_success(host);
-  reports.on_job_end(host, status);
+  const bool is_complete = !status.signalled && !host.guard.was_interrupted();
+  if (is_complete && status.value == 0) occurrences.on_job_success(host);
+  if (is_complete) reports.on_job_complete(host);
+  stops.on_job_end(host, status);
   for (Slot& slot : slots_) {
     if (slot.working == host.index) slot.working.reset();
   }

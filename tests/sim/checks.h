@@ -16,6 +16,7 @@
 #include "sim/report_checks.h"
 #include "sim/schedule.h"
 #include "sim/server.h"
+#include "sim/stop_checks.h"
 
 namespace redlock::sim {
 
@@ -54,8 +55,13 @@ enum class Check {
   late_skip,         ///< without faults, the waiters for a finished occurrence exit promptly
   false_paused,      ///< "paused" implies that a quorum had a pause during the run
   unreported,        ///< no occurrence fails silently; see report_checks.h
+  false_success,     ///< an attempt that a signal has cut short is not recorded as a success
+  false_stop,     ///< an attempt that has exited with 0 before any signal is not recorded as killed
+  early_release,  ///< the lock is kept for the step of a stopped job; see stop_checks.h
+  needless_wait,  ///< but not after a normal exit
+  late_signal,    ///< no signal is sent during that wait
 };
-inline constexpr int kChecks = 31;
+inline constexpr int kChecks = 36;
 
 const char* name_of(Check check);
 
@@ -66,7 +72,7 @@ struct Violation {
 
 class Checks {
  public:
-  explicit Checks(World& world) : occurrences(world), reports(world), world_(world) {}
+  explicit Checks(World& world) : occurrences(world), reports(world), stops(world), world_(world) {}
 
   const std::vector<Violation>& violations() const { return violations_; }
   /// Public for violations that only the test driver can detect.
@@ -97,6 +103,7 @@ class Checks {
 
   OccurrenceChecks occurrences;
   ReportChecks reports;
+  StopChecks stops;
 
  private:
   /// The state of one run on one server.

@@ -13,6 +13,7 @@ void FaultInjector::begin() {
   world_.on_record_written = [this](const Server& server) { inject_after_write(server.index); };
   schedule_next();
   if (world_.plan.job_pauses) schedule_job_pause();
+  if (world_.plan.stops) schedule_stop();
   if (world_.plan.write_faults) schedule_write_fault();
   for (const auto& server : std::span(world_.servers).last(world_.plan.failed_servers))
     schedule_lasting_fault(*server);
@@ -58,6 +59,23 @@ void FaultInjector::schedule_write_fault() {
     }
 
     world_.schedule.at(until, [this] { schedule_write_fault(); });
+  });
+}
+
+void FaultInjector::schedule_stop() {
+  world_.schedule.in(world_.rng.up_to(world_.plan.timing.ttl * 2), [this] {
+    if (world_.faults_ended_at() <= world_.schedule.now()) return;
+
+    Host& host = any_host();
+    // A runner that is delayed reads the signal only after the end of the job.
+    const bool may_pause = world_.plan.pauses && host.run() != nullptr && !host.guard.dead() &&
+                           !host.guard.process.paused();
+    if (may_pause && world_.rng.one_in(2))
+      host.pause_runner(world_.schedule.now() + world_.rng.up_to(world_.plan.timing.ttl / 2));
+
+    const int number = world_.rng.one_in(2) ? SIGTERM : SIGHUP;
+    world_.rng.one_in(2) ? host.signal(number) : host.signal_group(number);
+    schedule_stop();
   });
 }
 

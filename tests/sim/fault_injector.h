@@ -19,6 +19,7 @@ class FaultInjector {
  private:
   void schedule_next();
   /// Runs --pause or --resume at random times.
+  void schedule_stop();
   void schedule_job_pause();
   /// Makes the writes of some or all servers fail, at random times.
   void schedule_write_fault();

@@ -11,7 +11,6 @@
 namespace redlock::sim {
 namespace {
 
-constexpr core::CommandStatus kTerminated{.signalled = true, .value = SIGTERM};
 constexpr core::CommandStatus kKilled{.signalled = true, .value = SIGKILL};
 
 }  // namespace
@@ -55,7 +54,7 @@ void Guard::begin_job() {
   state_ = State::guarding;
   const core::Timing& timing = world_.plan.timing;
   schedule_.emplace(timing.kill_after, timing.kill_margin + Duration::seconds(2),
-                    core::Leftover::wait, local() + host_.command().max_run);
+                    core::Leftover::wait, local() + host_.command().max_run, /*may_watch=*/true);
   start_unchecked(spec_);
   host_.post(core::Started{});
   for (const auto& request : std::exchange(requests_, {})) request();
@@ -66,6 +65,9 @@ void Guard::begin_job() {
 void Guard::start_unchecked(const Job& job) {
   ++job_;
   job_alive_ = true;
+  step_alive_ = job.step > Duration();
+  exit_reported_ = false;
+  was_interrupted_ = false;
   host_.job_began = world_.schedule.now();
   host_.job_ended = TimePoint::never();
   if (spawn_ && spawn_->attempt == core::Attempt()) {
@@ -85,11 +87,44 @@ void Guard::end_job(std::uint64_t job, core::CommandStatus status) {
   job_alive_ = false;
   host_.job_ended = world_.schedule.now();
   world_.checks.on_job_end(host_, status);
+  if (step_alive_) world_.schedule.in(spec_.step, [this, job] { end_step(job); });
   process.when_running([this, job, status] {
     if (state_ != State::guarding || job != job_) return;
     host_.post(core::CommandEnded{status});
-    perform(schedule_->step(local(), core::TreeStatus{true, true, true}));
+    exit_reported_ = true;
+    report_status();
   });
+}
+
+void Guard::end_on_signal(int signal) {
+  if (!spec_.exits_on_signal) return;
+  world_.schedule.in(spec_.exit_delay, [this, job = job_, signal] {
+    // A program that exits after HUP decides itself whether that is a success.
+    const bool is_handled = spec_.handles_signals && signal != SIGHUP;
+    if (job == job_ && job_alive_) was_interrupted_ = true;
+    end_job(job, {.signalled = !is_handled, .value = is_handled ? 0 : signal});
+  });
+}
+
+void Guard::end_step(std::uint64_t job) {
+  if (job != job_ || !std::exchange(step_alive_, false)) return;
+  world_.record(host_.index, "step exits");
+  process.when_running([this, job] {
+    if (state_ == State::guarding && job == job_ && exit_reported_) report_status();
+  });
+}
+
+void Guard::report_status() {
+  perform(schedule_->step(local(), core::TreeStatus{.main_ended = true,
+                                                    .session_empty = true,
+                                                    .tree_empty = !step_alive_,
+                                                    .has_steps = step_alive_}));
+}
+
+core::ProcessesEnded Guard::processes_ended(bool has_steps) const {
+  const bool had_pending_signal =
+      host_.has_pending_termination() && !world_.plan.broken.pending_signals_are_missed;
+  return {.at = local(), .had_pending_signal = had_pending_signal, .has_steps = has_steps};
 }
 
 void Guard::publish(const core::Publish& request) {
@@ -127,7 +162,7 @@ void Guard::forward(const core::Forward& request) {
   when_started([this, request] {
     if (request.signal == SIGTSTP) return host_.post(core::CommandStopped{SIGTSTP});
     if (request.signal == SIGCONT) return host_.post(core::CommandContinued{});
-    if (spec_.exits_on_signal) end_job_in(spec_.exit_delay, kTerminated);
+    end_on_signal(request.signal);
   });
 }
 
@@ -151,7 +186,15 @@ void Guard::kill() {
   runner_gone_ ? host_.guard_ended() : host_.post(core::GuardDied{});
 }
 
+void Guard::run_ended() {
+  if (state_ != State::guarding || schedule_->state() != core::StopSequence::State::watching)
+    return;
+  state_ = State::finished;
+  process.end();
+}
+
 void Guard::kill_tree() {
+  world_.checks.stops.on_signal_sent(host_);
   world_.schedule.in(world_.kill_time(), [this, number = started_] {
     end_job(job_, kKilled);
     if (number == started_) host_.post(core::ProcessesEnded{});
@@ -179,11 +222,15 @@ void Guard::perform(const core::StopEffects& effects) {
       case core::StopEffect::signal_session:
       case core::StopEffect::signal_tree:
         world_.record(host_.index, "job receives the stop signal");
-        if (spec_.exits_on_signal) end_job_in(spec_.exit_delay, kTerminated);
+        world_.checks.stops.on_signal_sent(host_);
+        end_on_signal(SIGTERM);
         if (world_.plan.broken.job_reported_exited) host_.post(core::ProcessesEnded{});
         break;
       case core::StopEffect::kill_tree:
+        world_.checks.stops.on_signal_sent(host_);
         end_job_in(world_.kill_time(), kKilled);
+        if (step_alive_ && !spec_.is_step_unkillable)
+          world_.schedule.in(world_.kill_time(), [this, job = job_] { end_step(job); });
         break;
       case core::StopEffect::report_leftovers:
       case core::StopEffect::kill_session:
@@ -197,12 +244,17 @@ void Guard::perform(const core::StopEffects& effects) {
         host_.post(core::MaxRunReached{});
         break;
       case core::StopEffect::report_unkillable:
-        host_.post(core::Unkillable{});
-        state_ = State::finished;
+        world_.record(host_.index, "guard cannot kill the step");
+        if (schedule_->state() == core::StopSequence::State::over) state_ = State::finished;
+        runner_gone_ ? host_.guard_ended()
+                     : host_.post(core::Unkillable{.is_watched = state_ != State::finished});
+        break;
+      case core::StopEffect::report_steps:
+        host_.post(processes_ended(!world_.plan.broken.steps_are_missed));
         break;
       case core::StopEffect::finish:
         state_ = State::finished;
-        runner_gone_ ? host_.guard_ended() : host_.post(core::ProcessesEnded{local()});
+        runner_gone_ ? host_.guard_ended() : host_.post(processes_ended(false));
         return;
     }
   }

@@ -24,6 +24,10 @@ struct Job {
   Duration max_start_delay = {};  ///< maximum delay from Spawn to exec
   int status = 0;                 ///< exit status on normal completion
   bool executable = true;
+  bool handles_signals = false;  ///< it exits with 0 on a signal, before its work is done
+  /// How long a step outlives COMMAND. It gets no signal, unless the whole tree is stopped.
+  Duration step = {};
+  bool is_step_unkillable = false;
 };
 
 class Guard {
@@ -36,9 +40,13 @@ class Guard {
   void stop(const core::StopTree& request);
   void forward(const core::Forward& request);
   void runner_gone();
+  /// The runner has exited normally, which ends a guard that only watches.
+  void run_ended();
   /// Called by the runner after the guard has died, to kill the rest of the job.
   void kill_tree();
 
+  /// The job receives a signal that requests its end.
+  void end_on_signal(int signal);
   /// SIGKILL to the guard.
   void kill();
   /// Starts the job without checking for a lease. Public for defect injection.
@@ -46,6 +54,9 @@ class Guard {
 
   bool exists() const { return state_ == State::starting || state_ == State::guarding; }
   bool job_alive() const { return job_alive_; }
+  bool step_alive() const { return step_alive_; }
+  /// Whether a signal has cut the last job short.
+  bool was_interrupted() const { return was_interrupted_; }
   bool dead() const { return state_ == State::dead; }
   /// On the host's clock: the last published deadlines, and the time by which the job must be dead.
   const core::Deadlines& page() const { return page_; }
@@ -59,6 +70,9 @@ class Guard {
   void begin_job();
   void when_started(std::function<void()> what);
   void end_job(std::uint64_t job, core::CommandStatus status);
+  void end_step(std::uint64_t job);
+  void report_status();
+  core::ProcessesEnded processes_ended(bool has_steps) const;
   void schedule_tick();
   void perform(const core::StopEffects& effects);
   void end_job_in(Duration span, core::CommandStatus status);
@@ -77,6 +91,9 @@ class Guard {
   bool runner_gone_ = false;
   bool past_stop_deadline_ = false;
   bool job_alive_ = false;
+  bool step_alive_ = false;
+  bool exit_reported_ = false;
+  bool was_interrupted_ = false;
   std::uint64_t job_ = 0;      ///< counts jobs
   std::uint64_t started_ = 0;  ///< counts guards
   std::uint64_t tick_ = 0;     ///< counts the timers set

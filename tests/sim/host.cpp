@@ -72,6 +72,8 @@ void Host::begin(const Command& command) {
   config.supervision.min_hold = world_.plan.min_hold;
   config.supervision.once_per = world_.plan.once_per;
   config.supervision.shares_terminal = true;
+  config.supervision.fails_if_stopped =
+      !command.occurrence.empty() && !world_.plan.broken.stops_count_as_success;
   config.supervision.kill_after_signal = command.kill_after_signal;
   config.supervision.runs_unlocked = command.runs_unlocked && !world_.plan.broken.ignores_on_error;
   inbox_.clear();
@@ -120,19 +122,37 @@ static bool is_any_of(const core::RunInput& input) {
   return (std::holds_alternative<Inputs>(input) || ...);
 }
 
+static bool is_signal(const core::RunInput& input, int number) {
+  const auto* const signal = std::get_if<core::SignalArrived>(&input);
+  return signal != nullptr && signal->number == number;
+}
+
+bool Host::has_pending_termination() const {
+  return std::ranges::any_of(inbox_, [](const auto& input) { return is_signal(input, SIGTERM); });
+}
+
+/// Feeds the inputs that match, in their order.
+void Host::feed_first(bool (*matches)(const core::RunInput&)) {
+  const auto others = std::stable_partition(inbox_.begin(), inbox_.end(), matches);
+  const std::vector<core::RunInput> first(inbox_.begin(), others);
+  inbox_.erase(inbox_.begin(), others);
+
+  for (const core::RunInput& input : first) {
+    // As in Runtime::feed_guard(), a signal that may have ended the job precedes its end.
+    if (is_any_of<core::CommandEnded, core::ProcessesEnded>(input)) {
+      feed_first([](const core::RunInput& other) {
+        return is_signal(other, SIGTERM) || is_signal(other, SIGHUP);
+      });
+    }
+    if (run_) feed(input);
+  }
+}
+
 /// Mirrors one iteration of the real runner's event loop.
 void Host::turn() {
   if (!run_) return;
   const std::uint64_t inputs = inbox_.size();
   effects_ = 0;
-  const auto feed_first = [this](const auto& matches) {
-    const auto others = std::stable_partition(inbox_.begin(), inbox_.end(), matches);
-    const std::vector<core::RunInput> first(inbox_.begin(), others);
-    inbox_.erase(inbox_.begin(), others);
-    for (const core::RunInput& input : first) {
-      if (run_) feed(input);
-    }
-  };
   feed_first(
       is_any_of<core::Started, core::ExecFailed, core::StartDeclined, core::CommandEnded,
                 core::ProcessesEnded, core::StopDeadlineReached, core::MaxRunReached,
@@ -211,7 +231,11 @@ void Host::perform(const core::RunEffect& effect) {
   } else if (const auto* stop = std::get_if<core::StopTree>(&effect)) {
     guard.stop(*stop);
   } else if (const auto* forward = std::get_if<core::Forward>(&effect)) {
+    world_.checks.stops.on_signal_sent(*this);
     guard.forward(*forward);
+  } else if (const auto* work = std::get_if<core::WorkRemains>(&effect)) {
+    world_.record(index, work->is_awaited ? "waits for the step" : "leaves the step running");
+    if (work->is_awaited) world_.checks.stops.on_wait(*this);
   } else if (std::holds_alternative<core::KillGuard>(effect)) {
     guard.kill();
   } else if (std::holds_alternative<core::KillTree>(effect)) {
@@ -232,6 +256,7 @@ void Host::send(const core::Send& out) {
       "renews the key on node %n (attempt %v)", "releases the key on node %n (attempt %v)",
       "queues at node %n (attempt %v)"};
   const std::size_t number = out.request.attempt.get();
+  if (out.request.end) world_.checks.stops.on_release(*this, out.request);
   Link& link = *links.at(out.server.get());
   const char* const text = out.request.reads_only ? "reads node %n after --max-delay (attempt %v)"
                                                   : kMessages[static_cast<int>(out.request.kind)];
@@ -267,6 +292,7 @@ void Host::finish(const core::Verdict& what) {
   verdict = what;
   world_.checks.on_run_end(*this, what);
   world_.mail.on_run_end(*this, what);
+  guard.run_ended();
   end_run();
 }
 
@@ -299,7 +325,16 @@ void Host::guard_ended() {
 
 void Host::signal(int number) {
   world_.record(index, "gets signal %v", Trace::kNone, static_cast<std::uint64_t>(number));
+  if (run_) world_.checks.stops.on_signal(*this, number);
   post(core::SignalArrived{.number = number});
+}
+
+void Host::signal_group(int number) {
+  world_.record(index, "gets signal %v together with its job", Trace::kNone,
+                static_cast<std::uint64_t>(number));
+  if (run_) world_.checks.stops.on_signal(*this, number);
+  post(core::SignalArrived{.number = number});
+  if (guard.job_alive()) guard.end_on_signal(number);
 }
 
 void Host::jump_wall_clock(Duration span) {

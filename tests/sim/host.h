@@ -45,12 +45,17 @@ class Host {
   void kill_runner();
   /// Delivers an external signal to the runner.
   void signal(int number);
+  /// Delivers it to the job too, as `kill %1` does.
+  void signal_group(int number);
   /// Reports a forward wall clock jump to the runner. Does not affect fencing tokens.
   void jump_wall_clock(Duration span);
   /// Queues an input for the runner's next iteration.
   void post(core::RunInput input);
   /// Called by the guard when it exits after the runner has died.
   void guard_ended();
+
+  /// Whether the runner has a TERM that it has not read yet.
+  bool has_pending_termination() const;
 
   TimePoint local() const;
   /// Converts a time on this host's clock to simulation time, rounding up.
@@ -86,6 +91,7 @@ class Host {
  private:
   void schedule_turn();
   void turn();
+  void feed_first(bool (*matches)(const core::RunInput&));
   void feed(const core::RunInput& input);
   void perform(const core::RunEffect& effect);
   void send(const core::Send& send);

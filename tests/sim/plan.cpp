@@ -91,6 +91,12 @@ Plan occurrence_plan_from_seed(std::uint64_t seed) {
   return plan;
 }
 
+Plan stop_plan_from_seed(std::uint64_t seed) {
+  Plan plan = occurrence_plan_from_seed(seed);
+  plan.stops = plan.signals = plan.max_run = true;
+  return plan;
+}
+
 Plan reporting_plan_from_seed(std::uint64_t seed) {
   Plan plan = occurrence_plan_from_seed(seed);
   Rng rng(~(seed * 2));

@@ -2,7 +2,7 @@
 //
 // Unless noted below, every check applies to all generated plans, which satisfy these assumptions:
 // - Clock rates differ by less than the drift allowance (max_drift_ppm). Offsets are arbitrary.
-// - SIGKILL takes effect within the kill margin (max_kill_time).
+// - SIGKILL takes effect within the kill margin (max_kill_time), except on an unkillable step.
 // - At least one of runner and guard is alive and not paused.
 // - Data loss on servers is limited in one of two ways.
 //
@@ -109,6 +109,9 @@ struct Defects {
   bool fast_host_clocks = false;       ///< by a factor of six
   bool job_reported_exited = false;    ///< as soon as it is signalled
   bool release_omits_result = false;   ///< as if no job had run
+  bool stops_count_as_success = false;
+  bool pending_signals_are_missed = false;  ///< by the guard, when the job ends
+  bool steps_are_missed = false;
 };
 
 struct Plan {
@@ -166,13 +169,15 @@ struct Plan {
   bool starts_in_outage = false;
   FaultScope fault_scope = FaultScope::all;
   DataLoss data_loss = DataLoss::none;
-  bool crashes = false;        ///< servers crash and restart
-  bool hangs = false;          ///< servers are paused (SIGSTOP)
-  bool resets = false;         ///< connections are reset
-  bool partitions = false;     ///< links are blocked in one or both directions
-  bool pauses = false;         ///< runners and guards are paused or suspended
-  bool deaths = false;         ///< runners and guards are killed
-  bool signals = false;        ///< runners receive SIGTERM
+  bool crashes = false;     ///< servers crash and restart
+  bool hangs = false;       ///< servers are paused (SIGSTOP)
+  bool resets = false;      ///< connections are reset
+  bool partitions = false;  ///< links are blocked in one or both directions
+  bool pauses = false;      ///< runners and guards are paused or suspended
+  bool deaths = false;      ///< runners and guards are killed
+  bool signals = false;     ///< runners receive SIGTERM
+  /// They also receive HUP, and signals to their group. Jobs may handle TERM, and may have steps.
+  bool stops = false;
   bool clock_jumps = false;    ///< wall clocks jump
   bool wait_timeouts = false;  ///< some runs have a wait timeout or do not wait
   bool max_run = false;        ///< some runs use --max-run
@@ -190,6 +195,8 @@ Plan plan_from_seed(std::uint64_t seed);
 Plan occurrence_plan_from_seed(std::uint64_t seed);
 /// The same with --pause, and with so many occurrences that a single failure often decides one.
 Plan reporting_plan_from_seed(std::uint64_t seed);
+/// The same with frequent signals and --max-run, for jobs that do not end cleanly.
+Plan stop_plan_from_seed(std::uint64_t seed);
 /// The same with --max-delay.
 Plan late_plan_from_seed(std::uint64_t seed);
 /// The same with runs that wait for their servers.

@@ -39,6 +39,9 @@ void add(Counts& sum, const Counts& counts) {
   sum.heals += counts.heals;
   sum.restarts += counts.restarts;
   sum.deaths += counts.deaths;
+  sum.stopped_attempts += counts.stopped_attempts;
+  sum.awaited_steps += counts.awaited_steps;
+  sum.awaited_survivors += counts.awaited_survivors;
   sum.peak_requests = std::max(sum.peak_requests, counts.peak_requests);
   sum.peak_fault_free_requests =
       std::max(sum.peak_fault_free_requests, counts.peak_fault_free_requests);
@@ -102,6 +105,11 @@ void check_seeds(Plan (*plan_of)(std::uint64_t), std::uint64_t first, std::uint6
   }
   if (count >= 300 && plan_of == reporting_plan_from_seed) CHECK(sum.paused > 0);
   if (count >= 300 && plan_of == late_plan_from_seed) CHECK(sum.late > 0);
+  if (count >= 300 && sample.stops) {
+    CHECK(sum.stopped_attempts > 0);
+    CHECK(sum.awaited_steps > 0);
+    CHECK(sum.awaited_survivors > 0);
+  }
 
   // Such a plan has only one round, so it has no job at all if the checks excuse a miss.
   const bool is_excused = count == 1 && sample.starts_in_outage && sum.excused_fallbacks > 0;
@@ -122,6 +130,10 @@ TEST_CASE("random simulation runs satisfy all invariants and are deterministic")
 
 TEST_CASE("random simulation runs with occurrences satisfy all invariants and are deterministic") {
   check_random_plans(occurrence_plan_from_seed, test::full_or_quick(1500U, 100U));
+}
+
+TEST_CASE("random simulation runs of stopped jobs record no false success and keep the lock") {
+  check_random_plans(stop_plan_from_seed, test::full_or_quick(1500U, 100U));
 }
 
 TEST_CASE("random simulation runs with pauses report every occurrence that fails") {

@@ -14,8 +14,8 @@ void ReportChecks::on_job_start(const Host& host) {
   facts.jobs.insert(host.run_id());
 }
 
-void ReportChecks::on_job_end(const Host& host, core::CommandStatus status) {
-  if (!status.signalled) facts_[host.command().occurrence].excused = true;
+void ReportChecks::on_job_complete(const Host& host) {
+  facts_[host.command().occurrence].excused = true;
 }
 
 void ReportChecks::on_run_end(const Host& host, const core::Verdict& verdict) {

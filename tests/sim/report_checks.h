@@ -20,7 +20,7 @@ class ReportChecks {
 
   void on_granted(const Host& host);
   void on_job_start(const Host& host);
-  void on_job_end(const Host& host, core::CommandStatus status);
+  void on_job_complete(const Host& host);
   void on_run_end(const Host& host, const core::Verdict& verdict);
   void on_runner_killed(const Host& host);
   /// Before the server executes it.

@@ -18,6 +18,12 @@ Job random_job(World& world) {
   const Duration slow =
       world.plan.fault_scope == FaultScope::all ? ttl * 2 / 5 : world.plan.timing.kill_after / 2;
   job.max_start_delay = rng.up_to(rng.one_in(10) ? slow : Duration::milliseconds(3));
+  if (!world.plan.stops) return job;
+
+  job.handles_signals = rng.one_in(2);
+  job.is_step_unkillable = rng.one_in(2);
+  // The guard reports an unkillable process after a little more than two seconds.
+  if (rng.one_in(2)) job.step = rng.up_to(job.is_step_unkillable ? Duration::seconds(5) : ttl * 2);
   return job;
 }
 

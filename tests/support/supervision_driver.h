@@ -3,6 +3,7 @@
 
 #include <doctest/doctest.h>
 
+#include <csignal>
 #include <cstdint>
 #include <string>
 
@@ -66,6 +67,11 @@ inline Driver in_state(State state) {
     case State::killing:
       static_cast<void>(d.step(GuardDied{}));
       break;
+    case State::watching:
+      static_cast<void>(d.step(SignalArrived{.number = SIGHUP}));
+      static_cast<void>(d.step(CommandEnded{{.signalled = true, .value = SIGHUP}}));
+      static_cast<void>(d.step(ProcessesEnded{.has_steps = true}));
+      break;
     case State::releasing:
       static_cast<void>(d.step(CommandEnded{{.value = 3}}));
       static_cast<void>(d.step(ProcessesEnded{}));
@@ -84,12 +90,13 @@ inline Driver in_state(State state) {
 inline std::string effect_names(const SupervisionEffects& effects) {
   std::string text;
   for (const SupervisionEffect& effect : effects) {
-    static constexpr const char* kNames[] = {"spawn",   "publish",       "stop",          "forward",
-                                             "adopt",   "end_leftovers", "kill_guard",    "kill",
-                                             "suspend", "renew",         "suspend_lease", "retry",
-                                             "release", "abandon",       "finish"};
+    static constexpr const char* kNames[] = {"spawn", "publish", "stop",          "forward",
+                                             "adopt", "remains", "end_leftovers", "kill_guard",
+                                             "kill",  "suspend", "renew",         "suspend_lease",
+                                             "retry", "release", "abandon",       "finish"};
     if (!text.empty()) text += ' ';
-    text += kNames[effect.index()];
+    const auto* const record = std::get_if<RecordDescendants>(&effect);
+    text += record != nullptr && !record->adopts ? "record" : kNames[effect.index()];
   }
   return text;
 }

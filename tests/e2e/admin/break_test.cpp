@@ -130,7 +130,7 @@ TEST_CASE("a run that ends first reports a --break, but does not take a deleted 
   server.del(kJobKey);
   holder.signal(SIGTERM);
   const std::string err = holder.wait().err;
-  CHECK_MESSAGE(contains(err, "was deleted, or the server restarted without it"), err);
+  CHECK_MESSAGE(contains(err, "was deleted or evicted, or the server restarted without it"), err);
   CHECK(!contains(err, phrase::kRemovedWithBreak));
 }
 

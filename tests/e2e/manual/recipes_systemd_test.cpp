@@ -293,6 +293,22 @@ TEST_CASE("with --notify off, --max-run in ExecReload= leaves the service runnin
   CHECK(host.property("app", "SubState") == "running");
 }
 
+TEST_CASE("in a unit, --max-run leaves a process of another user to systemd, which kills it") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("systemctl", "systemd"));
+  Sandbox sandbox(kGroupMember);
+  sandbox.write("/usr/local/bin/as-root", read_file(probe()), 04755);
+  sandbox.write("/etc/systemd/system/hung.service",
+                "[Service]\nType=oneshot\nUser=" + kGroupMember +
+                    "\nKillMode=mixed\nExecStart=redlock-run --max-run 2s -k 0 hung -- "
+                    "as-root become-root await /srv/never\n");
+  const SystemdHost host(sandbox);
+
+  CHECK_EXIT(host.shell("systemctl start hung").run(), exit_with(1));
+  CHECK(host.property("hung", "ExecMainStatus") == "123");
+  CHECK(wait_until([&host] { return host.shell("pgrep -x as-root").run().out.empty(); }));
+}
+
 TEST_CASE("systemd timer: the unit fails if the job exits 75 or the server is down") {
   SKIP_UNLESS(is_privileged());
   SKIP_UNLESS(has_program("systemctl", "systemd"));

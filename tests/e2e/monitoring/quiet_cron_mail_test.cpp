@@ -215,14 +215,14 @@ TEST_CASE("-q reports a signal that ends COMMAND or the wait") {
   CHECK(waiter.err() == "");
 }
 
-TEST_CASE("a success after a forwarded signal counts, but is reported and shown in the history") {
+TEST_CASE(
+    "with --forward main, a success after TERM counts, but is reported and shown in the history") {
   const RedisServer server;
   const OnceJob job(server);
   const TempDir dir;
-  // The child creates the file, because a child that starts after the signal would keep the lock.
   const std::string script =
-      "trap 'exit 0' TERM; sh -c 'touch " + dir.file("in") + "; exec sleep 600' & wait";
-  Run run = job.launch(cron("1.4"), script).start();
+      "trap 'exit 0' TERM; touch " + dir.file("in") + "; while :; do sleep 0.05; done";
+  Run run = job.launch(cron("1.4"), script).env("REDLOCK_RUN_FORWARD", "main").start();
   run.run_until([&] { return exists(dir.file("in")); });
   run.signal(SIGTERM);
   CHECK_EXIT(run.wait(), exit_with(0));

@@ -170,8 +170,8 @@ TEST_CASE("each hang causes one mail, however the previous one has ended") {
       for (const std::int64_t start : {5 * kMinute, 3 * kHour + 5 * kMinute}) {
         job.time.advance_to(start);
         const Pipe input;
-        Run hung =
-            start_job(job.time, {"--schedule", kFiveMinutes}, input, trap + "echo on; read line");
+        Run hung = start_job(job.time, {"--forward", "main", "--schedule", kFiveMinutes}, input,
+                             trap + "echo on; read line");
         CHECK(job.count_mails_at(start + 30 * kMinute) == 1);
         CHECK(job.count_mails_at(start + 45 * kMinute) == 0);
         end_hang(job, hung, way);

@@ -210,10 +210,12 @@ struct JobWithRootChild {
   pid_t child() const { return pids_of(read_log(log), "root").front(); }
 };
 
-TEST_CASE("without --cgroup, EPERM from kill exits 123, names the process and keeps the key") {
+TEST_CASE("without --cgroup, EPERM from kill names the process and keeps the lock") {
   SKIP_UNLESS(is_privileged());
   JobWithRootChild job;
   Run run = job.start({"--ttl", "1h", "--max-run", "2s", "-k", "0"});
+  run.run_until([&run] { return contains(run.err(), "could not kill"); });
+  run.signal(SIGTERM);
   const ProcessResult& result = run.wait();
   CHECK_EXIT(result, exit_with(123));
   CHECK(is_running(job.child()));

@@ -63,8 +63,8 @@ TEST_CASE("a trap runs once, and its cleanup is not signalled") {
   for (const char* group : {"--pgrp=own", "--pgrp=share"}) {
     check_each_call({.script = "trap 'sleep 0.1 && echo clean; exit 0' TERM; dump & wait",
                      .options = {group},
-                     .status = 0,
-                     .history = "ok, after SIGTERM",
+                     .status = 128 + SIGTERM,
+                     .history = "SIGTERM",
                      .out = "clean\n",
                      .calls = kSignalCalls + ",openat"});
   }
@@ -183,14 +183,14 @@ TEST_CASE("a job that has ended is not stopped by a --max-run that passes during
 
 TEST_CASE("TERM for the leftover processes is recorded") {
   check_each_call(
-      {.script = "(sleep 0.05; exec dump) &", .status = 0, .history = "ok, after SIGTERM"});
+      {.script = "(sleep 0.05; exec dump) &", .status = 128 + SIGTERM, .history = "SIGTERM"});
 }
 
 TEST_CASE("a TERM that also reaches COMMAND directly is recorded") {
   check_each_call({.script = "trap 'exit 0' TERM; : > ready; while :; do sleep 0.02; done",
                    .action = Action::terminate_both,
-                   .status = 0,
-                   .history = "ok, after SIGTERM",
+                   .status = 128 + SIGTERM,
+                   .history = "SIGTERM",
                    .calls = "recvfrom,?poll,ppoll"});
 }
 

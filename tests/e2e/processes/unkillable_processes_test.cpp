@@ -74,12 +74,15 @@ struct StuckJob {
   }
 };
 
-TEST_CASE("an unkillable process is reported with status 123, and the lock is left to expire") {
+TEST_CASE("after --max-run, TERM ends the wait for a blocked process, and the lock expires") {
   SKIP_UNLESS(can_mount_image());
   StuckJob job;
   Run run = job.start({"--ttl", "6s", "--max-run", "3s", "-k", "0"});
   const pid_t command = job.blocked_command();
+  run.run_until([&run] { return contains(run.err(), phrase::kHoldingUntilExit); });
+  run.signal(SIGTERM);
   job.check_stuck(run.wait(), command);
+
   // The lock is neither renewed nor released.
   const long long left = job.server.pttl(kJobKey);
   CHECK(left > 0);

@@ -246,9 +246,46 @@ TEST_CASE("Leftover::release does not wait for leftovers") {
   CHECK(f.step(kT0 + ms(10), kLeftovers) == Effects{E::report_leftovers, E::finish});
 }
 
+constexpr TreeStatus kOnlySteps{.main_ended = true, .session_empty = true, .has_steps = true};
+constexpr TreeStatus kOnlyDaemons{.main_ended = true, .session_empty = true};
+
+StopSequence watching_sequence(Leftover leftover = Leftover::wait) {
+  return StopSequence(ms(500), ms(2000), leftover, kT0 + ms(100), /*may_watch=*/true);
+}
+
+TEST_CASE("steps are watched only with Leftover::wait, and daemons never") {
+  StopSequence f = watching_sequence();
+  CHECK(f.step(kT0, kOnlySteps) == Effects{E::report_steps});
+  CHECK(f.wakeup(kLater).is_never());
+  CHECK(f.step(kT0, kOnlySteps).empty());
+  CHECK(f.step(kT0, kOnlyDaemons) == Effects{E::finish});
+
+  CHECK(schedule().step(kT0, kOnlySteps) == Effects{E::finish});
+  for (const Leftover leftover : {Leftover::kill, Leftover::release})
+    CHECK(watching_sequence(leftover).step(kT0, kOnlySteps) == Effects{E::finish});
+}
+
+TEST_CASE("survivors of SIGKILL are watched, unless they are daemons or the runner has died") {
+  const auto state_after = [](const TreeStatus& status, bool has_runner) {
+    StopSequence f = watching_sequence();
+    static_cast<void>(f.step(kT0 + ms(100), GuardTick{kLater}));
+    CHECK(f.step(kT0 + ms(600), GuardTick{kLater}) == Effects{E::kill_tree});
+    CHECK(f.step(kT0 + ms(600), status).empty());
+    if (!has_runner) CHECK(f.step(kT0 + ms(600), RunnerGone{}).empty());
+    CHECK(f.step(kT0 + ms(2600), GuardTick{kLater}) == Effects{E::report_unkillable});
+    return f.state();
+  };
+  CHECK(state_after(TreeStatus{}, true) == StopSequence::State::watching);
+  CHECK(state_after(kOnlySteps, true) == StopSequence::State::watching);
+  CHECK(state_after(kOnlyDaemons, true) == StopSequence::State::over);
+  CHECK(state_after(TreeStatus{}, false) == StopSequence::State::over);
+}
+
 TEST_CASE("the stop schedule follows its transition table for every state and input") {
   const auto prepared = [](StopSequence::State state) {
-    StopSequence f(ms(500), ms(2000), Leftover::kill);
+    const bool watches = state == StopSequence::State::watching;
+    StopSequence f(ms(500), ms(2000), watches ? Leftover::wait : Leftover::kill, TimePoint::never(),
+                   watches);
     switch (state) {
       case StopSequence::State::guarding:
         break;
@@ -261,6 +298,9 @@ TEST_CASE("the stop schedule follows its transition table for every state and in
         break;
       case StopSequence::State::killing:
         static_cast<void>(f.step(kT0, GuardTick{{.stop = kT0, .kill = kT0}}));
+        break;
+      case StopSequence::State::watching:
+        static_cast<void>(f.step(kT0, kOnlySteps));
         break;
       case StopSequence::State::over:
         static_cast<void>(f.step(kT0, TreeStatus{true, true, true}));
@@ -279,7 +319,8 @@ TEST_CASE("the stop schedule follows its transition table for every state and in
                                          TreeStatus{true, true, false},
                                          TreeStatus{true, true, true}};
   using S = StopSequence::State;
-  // The next state for each input. Rows: guarding, ending_leftovers, stopping, killing, over.
+  // The next state for each input. Rows: guarding, ending_leftovers, stopping, killing, watching,
+  // over.
   const std::vector<std::vector<S>> after = {
       {S::guarding, S::stopping, S::killing, S::stopping, S::stopping, S::guarding, S::guarding,
        S::over, S::over},
@@ -289,9 +330,11 @@ TEST_CASE("the stop schedule follows its transition table for every state and in
        S::stopping, S::over},
       {S::killing, S::killing, S::killing, S::killing, S::killing, S::killing, S::killing,
        S::killing, S::over},
+      {S::watching, S::watching, S::watching, S::watching, S::over, S::watching, S::watching,
+       S::over, S::over},
       {S::over, S::over, S::over, S::over, S::over, S::over, S::over, S::over, S::over}};
-  const std::vector<S> states = {S::guarding, S::ending_leftovers, S::stopping, S::killing,
-                                 S::over};
+  const std::vector<S> states = {S::guarding, S::ending_leftovers, S::stopping,
+                                 S::killing,  S::watching,         S::over};
   for (std::size_t s = 0; s < states.size(); ++s) {
     for (std::size_t i = 0; i < inputs.size(); ++i) {
       CAPTURE(s);
@@ -299,7 +342,7 @@ TEST_CASE("the stop schedule follows its transition table for every state and in
       StopSequence f = prepared(states[s]);
       const Effects effects = f.step(kT0, inputs[i]);
       CHECK(f.state() == after[s][i]);
-      if (states[s] == S::over) CHECK(effects.empty());
+      if (states[s] == S::over || f.state() == S::watching) CHECK(effects.empty());
       const bool finished = std::count(effects.begin(), effects.end(), E::finish) > 0;
       CHECK(finished == (states[s] != S::over && f.state() == S::over));
     }

@@ -59,7 +59,12 @@ TEST_CASE("supervision follows its transition table for every state and input") 
       {"max run", MaxRunReached{}, {{kW, ""}, {kS, ""}, {kS, ""}, {kK, ""}, {kL, ""}, {kD, ""}}},
       {"unkillable",
        Unkillable{},
-       {{kW, ""}, {kL, "release"}, {kL, "release"}, {kL, "release"}, {kL, ""}, {kD, ""}}},
+       {{kW, ""},
+        {kL, "remains release"},
+        {kL, "remains release"},
+        {kL, "remains release"},
+        {kL, ""},
+        {kD, ""}}},
       {"guard died",
        GuardDied{},
        {{kW, ""}, {kK, "kill"}, {kK, "kill"}, {kK, "kill"}, {kL, ""}, {kD, ""}}},
@@ -213,9 +218,9 @@ TEST_CASE("signal forwarding depends on the sender and on whether the terminal i
       {SIGQUIT, false, false, false, "adopt forward", Recipient::session},
       {SIGTERM, false, false, true, "adopt forward", Recipient::session},
       {SIGTERM, false, true, true, "", Recipient::session},  // COMMAND's own kill $PPID
-      {SIGHUP, false, false, false, "forward", Recipient::main},
-      {SIGHUP, true, false, true, "", Recipient::main, true},
-      {SIGHUP, true, false, true, "forward", Recipient::main},  // only to the session leader
+      {SIGHUP, false, false, false, "record forward", Recipient::main},
+      {SIGHUP, true, false, true, "record", Recipient::main, true},
+      {SIGHUP, true, false, true, "record forward", Recipient::main},  // only to the session leader
       {SIGALRM, true, false, true, "forward", Recipient::main},
       {SIGUSR1, false, false, false, "forward", Recipient::main},
       {SIGUSR2, false, false, true, "forward", Recipient::main},
@@ -315,7 +320,8 @@ TEST_CASE("a hangup delivered only to the runner is also forwarded to leftovers"
   SupervisionConfig c = config();
   c.shares_terminal = true;
   Driver d = running(c);
-  CHECK(effect_names(d.step(SignalArrived{.number = SIGHUP, .from_kernel = true})) == "forward");
+  CHECK(effect_names(d.step(SignalArrived{.number = SIGHUP, .from_kernel = true})) ==
+        "record forward");
   const auto effects = d.step(CommandEnded{{.signalled = true, .value = SIGHUP}});
   REQUIRE(find<Forward>(effects));
   CHECK(find<Forward>(effects)->to == Recipient::session);

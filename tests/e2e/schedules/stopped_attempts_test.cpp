@@ -1,0 +1,196 @@
+// An attempt that a signal has stopped is a failure, even if COMMAND exits with 0.
+#include <doctest/doctest.h>
+#include <signal.h>
+
+#include <nlohmann/json.hpp>
+#include <string>
+#include <vector>
+
+#include "e2e/once_job.h"
+#include "support/process.h"
+#include "support/shell_session.h"
+
+namespace redlock::test::stopped_attempts {
+namespace {
+
+using Args = std::vector<std::string>;
+
+const Args kOnce{"-q", "--once-for", "1"};
+
+/// A job whose script can create the file `$0/in`, and wait for `$0/go`.
+struct StoppedJob {
+  /// Exits with 0 on the signals that a script usually traps.
+  const std::string handler =
+      std::string("trap 'exit 0' HUP INT QUIT TERM USR1; touch $0/in; ") + OnceJob::kBlock;
+
+  Launch launch(const Args& options, const std::string& script) const {
+    return redlock(server, options).args({"job", "sh", "-c", script, dir.path()});
+  }
+  Run start(const Launch& launch) const {
+    Run run = launch.start();
+    run.run_until([this] { return exists(dir.file("in")); });
+    return run;
+  }
+  Run start(const Args& options) const { return start(launch(options, handler)); }
+
+  /// Whether the next run with `options` executes COMMAND.
+  bool runs_again(const Args& options = kOnce) const {
+    return launch(options, "echo ran").run().out == "ran\n";
+  }
+
+  RedisServer server;
+  const TempDir dir;
+};
+
+/// Stops `pid`, and waits until that has taken effect.
+void freeze(pid_t pid) {
+  ::kill(pid, SIGSTOP);
+  REQUIRE(wait_until([pid] { return process_stat(pid).value().state == 'T'; }));
+}
+
+TEST_CASE("status 0 after TERM, INT or QUIT is recorded as that signal, so a retry follows") {
+  const std::pair<Args, int> cases[] = {
+      {kOnce, SIGTERM},
+      {{"-q", "--schedule", "@yearly", "--attempts", "2"}, SIGINT},
+      {{"-q", "--once-per", "1h"}, SIGQUIT}};
+  for (const auto& [options, number] : cases) {
+    CAPTURE(options);
+    const StoppedJob job;
+    const std::string file = job.dir.file("result");
+    Run run = job.start(job.launch(options, job.handler).env("REDLOCK_RUN_RESULT_FILE", file));
+    run.signal(number);
+    CHECK_EXIT(run.wait(), killed_by(number));
+    CHECK(contains(run.err(), "COMMAND exited with status 0 after SIG"));
+    CHECK(contains(run.err(), "the attempt counts as failed"));
+
+    const auto result = nlohmann::json::parse(read_file(file));
+    CHECK(result["outcome"] == "killed");
+    CHECK(result["exit_status"] == 128 + number);
+    CHECK(result["forwarded_signal"] == number);
+    CHECK(result["command"]["exit_status"] == 0);
+
+    const std::string history = redlock(job.server, {"--json", "--history", "job"}).run().out;
+    CHECK(nlohmann::json::parse(history)["runs"][0]["signal"] == number);
+    CHECK(job.runs_again(options));
+  }
+}
+
+TEST_CASE("a waiting replica takes over a migration that was stopped") {
+  StoppedJob job;
+  Run stopped = job.start(kOnce);
+  Run replica = job.launch({"-w", "1m", "--once-for", "1"}, "echo migrated").start();
+  replica.run_until([&job] { return job.server.exists("{lock:job}:waiters"); });
+
+  stopped.signal(SIGTERM);
+  CHECK_EXIT(replica.wait(), exit_with(0));
+  CHECK(replica.out() == "migrated\n");
+}
+
+TEST_CASE("Ctrl-C fails an attempt, and says so on the terminal") {
+  const StoppedJob job;
+  ShellSession shell(lock_prefix(job.server, {"--once-for", "1"}));
+  shell.enter("$L sh -c 'trap \"exit 0\" INT; echo on$((1))ce; while :; do sleep 0.05; done'");
+  shell.expect_output("on1ce");
+  shell.type(kCtrlC);
+  shell.expect_output("COMMAND exited with status 0 after SIGINT; the attempt counts as failed");
+  shell.expect_prompt(128 + SIGINT);
+  CHECK(job.runs_again());
+}
+
+TEST_CASE("the terminal is restored after a stopped attempt") {
+  const StoppedJob job;
+  ShellSession shell(lock_prefix(job.server, {"--once-for", "1"}), ShellSession::dash());
+  shell.enter(
+      "$L sh -c 'trap \"exit 0\" INT; stty -echo; echo on$((1))ce; while :; do sleep 0.05; done'");
+  shell.expect_output("on1ce");
+  shell.type(kCtrlC);
+  shell.expect_prompt(128 + SIGINT);
+  CHECK(shell.terminal().is_sane());
+}
+
+TEST_CASE("a signal for the leftover processes fails an attempt whose COMMAND had exited") {
+  const StoppedJob job;
+  Run run = job.launch({"-v", "--once-for", "1"}, "sleep 100 &").start();
+  run.run_until([&run] { return contains(run.err(), "COMMAND exited"); });
+  run.signal(SIGTERM);
+  CHECK_EXIT(run.wait(), killed_by(SIGTERM));
+  CHECK(contains(run.err(), "COMMAND had already exited with status 0"));
+  CHECK(job.runs_again());
+}
+
+TEST_CASE("COMMAND's status counts in a plain run, with --forward main, and after HUP or USR1") {
+  const std::pair<Args, int> cases[] = {{{}, SIGTERM},
+                                        {{"--forward", "main", "--once-for", "1"}, SIGTERM},
+                                        {kOnce, SIGHUP},
+                                        {kOnce, SIGUSR1}};
+  for (const auto& [options, number] : cases) {
+    CAPTURE(options);
+    CAPTURE(number);
+    const StoppedJob job;
+    Run run = job.start(options);
+    run.signal(number);
+    CHECK_EXIT(run.wait(), exit_with(0));
+    CHECK(job.runs_again(options) == options.empty());
+  }
+}
+
+TEST_CASE("the signal of --leftover kill is not a stop") {
+  const StoppedJob job;
+  CHECK_EXIT(job.launch({"--leftover", "kill", "--once-for", "1"}, "sleep 100 &").run(),
+             exit_with(0));
+  CHECK_FALSE(job.runs_again());
+}
+
+TEST_CASE("for a delayed runner, a signal is a stop only if it was sent before the job's end") {
+  for (const bool is_before_end : {true, false}) {
+    CAPTURE(is_before_end);
+    const StoppedJob job;
+    Run run = job.start({"-q", "--ttl", "1h", "--once-for", "1"});
+    const pid_t guard = run.guard();
+    freeze(run.pid());
+
+    if (is_before_end) run.signal(SIGTERM);
+    touch(job.dir.file("go"));
+    REQUIRE(wait_until([guard] { return !is_running(guard); }));
+    run.signal(SIGTERM);
+    run.signal(SIGCONT);
+
+    CHECK_EXIT(run.wait(), is_before_end ? killed_by(SIGTERM) : exit_with(0));
+    CHECK(run.err().empty() == !is_before_end);
+    CHECK(job.runs_again() == is_before_end);
+  }
+}
+
+TEST_CASE("a job's own kill 0 is not a stop, but a kill from a process that has exited is") {
+  for (const std::string sender : {"kill 0", "sh -c 'kill 0'", ""}) {
+    CAPTURE(sender);
+    const StoppedJob job;
+    const std::string script = "trap '' TERM; touch $0/in; " + std::string(OnceJob::kBlock) + "\n" +
+                               sender + "\ntouch $0/sent; until [ -e $0/end ]; do sleep 0.05; done";
+    Run run = job.start(job.launch({"--pgrp", "share", "--ttl", "1h", "--once-for", "1"}, script));
+
+    // The runner reads the signal only after its sender has exited.
+    freeze(run.pid());
+    if (sender.empty())
+      CHECK_EXIT(Launch({"sh", "-c", "kill " + std::to_string(run.pid())}).run(), exit_with(0));
+    touch(job.dir.file("go"));
+    REQUIRE(wait_until([&job] { return exists(job.dir.file("sent")); }));
+    run.signal(SIGCONT);
+    touch(job.dir.file("end"));
+
+    CHECK_EXIT(run.wait(), sender.empty() ? killed_by(SIGTERM) : exit_with(0));
+    CHECK(job.runs_again() == sender.empty());
+  }
+}
+
+TEST_CASE("a run in a shared process group leaves no helper process if it is killed") {
+  const StoppedJob job;
+  Run run = job.start({"--pgrp", "share", "--once-for", "1"});
+  const std::vector<pid_t> children = children_of(run.pid());
+  CHECK(children.size() == 2);
+  run.signal(SIGKILL);
+  for (const pid_t child : children) CHECK(wait_until([child] { return !is_running(child); }));
+}
+
+}  // namespace
+}  // namespace redlock::test::stopped_attempts
