@@ -44,17 +44,14 @@ std::int64_t minutes_that_outlast(core::Timing longest, Duration failover) {
 }
 
 std::string ttl_remedy(const config::LockConfig& lock, Duration failover) {
-  // In place of `auto`, this TTL could be too short for the --kill-after of a scheduled job.
   const std::string ttl = printable(ttl_that_outlasts(lock.timing, failover));
-  std::string remedy =
-      lock.has_auto_ttl
-          ? fmt::format("keep 'ttl = auto', and add --ttl {} to each job that gets less", ttl)
-          : fmt::format("use --ttl {}", ttl);
-  if (lock.auto_timing && outlasts(*lock.auto_timing, failover)) {
-    remedy +=
-        fmt::format("; --ttl auto {} each job whose --schedule has an interval of {}m or more",
-                    lock.has_auto_ttl ? "already protects" : "would protect",
-                    minutes_that_outlast(*lock.auto_timing, failover));
+  if (!lock.scheduled_timing) return "use --ttl " + ttl;
+
+  // In the configuration file, this TTL would shorten the lease of the scheduled jobs.
+  std::string remedy = fmt::format("add --ttl {} to each job that gets less", ttl);
+  if (outlasts(*lock.scheduled_timing, failover)) {
+    remedy += fmt::format("; one whose --schedule has an interval of {}m or more is protected",
+                          minutes_that_outlast(*lock.scheduled_timing, failover));
   }
   return remedy;
 }
@@ -94,16 +91,9 @@ Finding check_outage(const config::LockConfig& lock) {
   std::string text = fmt::format("a running job survives {} without the server (TTL {})",
                                  format_duration(core::tolerated_outage(lock.timing)),
                                  format_duration(lock.timing.ttl));
-  if (lock.auto_timing) {
-    const std::string longer = format_duration(core::tolerated_outage(*lock.auto_timing));
-    if (lock.has_auto_ttl) {
-      text += fmt::format(", and one with --schedule up to {} (ttl = auto)", longer);
-    } else {
-      text += fmt::format(
-          "; to let one with --schedule survive up to {}, add 'ttl = auto' to the configuration "
-          "file; the lock of a crashed run then lasts up to {}",
-          longer, format_duration(lock.auto_timing->ttl));
-    }
+  if (lock.scheduled_timing) {
+    text += fmt::format(", and one with --schedule up to {}",
+                        format_duration(core::tolerated_outage(*lock.scheduled_timing)));
   }
   return {Severity::good, "outage", text};
 }

@@ -23,6 +23,7 @@ struct Settings : config::Config {
   int slots = 1;
 
   std::optional<Duration> ttl;  ///< nullopt for the default, and for `auto`
+  bool requests_auto_ttl = false;
   std::optional<Duration> connect_timeout;
   std::optional<Duration> node_timeout;
   std::optional<Duration> kill_after;
@@ -57,7 +58,7 @@ void resolve_occurrence(Settings& settings, config::GetEnv get_env, WallTime now
 
 /// Sets the timing and the minimum uptime; the servers and the occurrence must be resolved. Calls
 /// fail() if the options do not fit into the TTL, and names a TTL into which they do.
-void resolve_timing(Settings& settings);
+void resolve_timing(Settings& settings, config::GetEnv get_env);
 
 /// The limits of a run that starts at `now`. The servers and the occurrence must be resolved.
 core::WaitLimits wait_limits(const Settings& settings, WallTimeMs now);

@@ -7,11 +7,15 @@
 
 #include "base/assert.h"
 #include "base/duration.h"
+#include "base/text.h"
 #include "base/wall_time.h"
 #include "cli/settings.h"
 
 namespace redlock::cli {
 namespace {
+
+/// With less time for retries than this, a long lease of a dead holder could outlast them.
+constexpr Duration kLongRetryWindow = Duration::seconds(3600);
 
 /// Returns `timing` with the timeouts that the user has chosen.
 core::Timing with_options(const Settings& settings, core::Timing timing) {
@@ -27,28 +31,24 @@ bool is_valid_ttl(const Settings& settings, Duration ttl) {
   return core::check(with_options(settings, core::Timing::for_ttl(ttl))) == core::TimingError::none;
 }
 
-/// The timing of --ttl auto for a run whose schedule has this `interval`, which is zero without
-/// one. Several servers get the default TTL: they tolerate a reboot anyway, and a longer TTL would
-/// raise the --min-uptime that all jobs need.
-core::Timing auto_timing(const Settings& settings, Duration interval) {
-  const bool has_one_server = settings.servers.urls.size() == 1;
-  const Duration ttl = has_one_server ? core::auto_ttl_for(interval) : core::kDefaultTtl;
-  return with_options(settings, core::Timing::for_auto_ttl(ttl));
+/// Whether the TTL is `auto` without that option. A lease that is longer than --min-uptime would
+/// allow an overlap.
+bool defaults_to_auto(const Settings& settings) {
+  if (settings.min_uptime > Duration()) return false;
+
+  const bool has_retries = settings.schedule && settings.lock.occurrence.max_starts != 1;
+  return !has_retries || settings.max_delay.value_or(settings.lock.wait) >= kLongRetryWindow;
 }
 
-/// The timing of --ttl auto, if it is valid and has a longer TTL than `ttl`. It is never advised
-/// instead of a TTL that the user has chosen, because other jobs may need that one.
-std::optional<core::Timing> advised_timing(const Settings& settings, Duration ttl,
-                                           Duration interval) {
-  if (settings.ttl) return std::nullopt;
+/// The TTL that `auto` selects on one server: by the schedule, or else that of an outer run.
+Duration auto_ttl(const Settings& settings, config::GetEnv get_env) {
+  const store::StartDetails& times = settings.lock.occurrence.details;
+  if (settings.schedule) return core::auto_ttl_for(to_duration(times.next_due - times.due));
+  if (settings.action != config::Action::run) return core::kDefaultTtl;
 
-  const bool checks_all_jobs = settings.action == config::Action::check && !settings.schedule;
-  const core::Timing advised =
-      auto_timing(settings, checks_all_jobs ? Duration::infinite() : interval);
-
-  if (advised.ttl <= ttl) return std::nullopt;
-  if (core::check(advised) != core::TimingError::none) return std::nullopt;
-  return advised;
+  const auto outer_ms = parse_integer<std::uint32_t>(or_empty(get_env("REDLOCK_TTL_MS")));
+  return std::clamp(Duration::milliseconds(outer_ms.value_or(0)), core::kDefaultTtl,
+                    core::kMaxAutoTtl);
 }
 
 /// Finds the shortest TTL, in whole seconds, that fits the other options; kMaxTtl must fit them.
@@ -107,17 +107,20 @@ void check_timing(const Settings& settings) {
 
 }  // namespace
 
-void resolve_timing(Settings& settings) {
+void resolve_timing(Settings& settings, config::GetEnv get_env) {
   config::LockConfig& lock = settings.lock;
-  const store::StartDetails& times = lock.occurrence.details;
-  const Duration interval = to_duration(times.next_due - times.due);
-  if (lock.has_auto_ttl) {
-    lock.timing = auto_timing(settings, interval);
+  // Several servers tolerate a reboot anyway, and a longer TTL would raise the --min-uptime that
+  // all jobs need.
+  const bool is_auto = !settings.ttl && settings.servers.urls.size() == 1 &&
+                       (settings.requests_auto_ttl || defaults_to_auto(settings));
+  if (is_auto) {
+    lock.timing = with_options(settings, core::Timing::for_auto_ttl(auto_ttl(settings, get_env)));
   } else {
     const Duration ttl = settings.ttl.value_or(core::kDefaultTtl);
     lock.timing = with_options(settings, core::Timing::for_ttl(ttl));
   }
-  lock.auto_timing = advised_timing(settings, lock.timing.ttl, interval);
+  if (is_auto && !settings.schedule)
+    lock.scheduled_timing = with_options(settings, core::Timing::for_auto_ttl(core::kMaxAutoTtl));
 
   const Duration default_uptime = settings.servers.urls.size() >= 3 ? lock.timing.ttl : Duration();
   lock.min_uptime = settings.min_uptime.value_or(default_uptime);

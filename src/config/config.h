@@ -94,12 +94,9 @@ struct LockConfig {
   /// In a nested run, the lease to join instead of acquiring one.
   std::optional<LeaseDetails> outer_lease;
   core::Timing timing;
-  /// Whether --ttl is `auto`.
-  bool has_auto_ttl = false;
-  /// For advice: the timing that --ttl auto gives this run, if no duration was given for --ttl, and
-  /// its TTL exceeds that of `timing`.
-  /// With --check but no --schedule, it is the timing of a job with the longest automatic TTL.
-  std::optional<core::Timing> auto_timing;
+  /// For --check without --schedule: the timing of a job with the longest automatic TTL; nullopt
+  /// if a schedule would not change the TTL.
+  std::optional<core::Timing> scheduled_timing;
   /// Servers started less than this ago do not vote for a new lock.
   Duration min_uptime;
   /// The value of -w; zero without it. `limits` has the time that a run really waits.

@@ -189,10 +189,6 @@ class Site {
       configure("ttl = " + words.substr(words.rfind(' ') + 1));
       return words;
     }
-    if (contains(text, "add 'ttl = auto'")) {
-      configure("ttl = auto");
-      return "add 'ttl = auto'";
-    }
     return text.ends_with(": renew it") ? renew(text) : "";
   }
 

@@ -200,7 +200,6 @@ std::function<void(Site&)> failing_with(const std::string& settings) {
 TEST_CASE("--check agrees with runs: persistence, memory and TTL") {
   const std::vector<SetUp> set_ups{
       {"no AOF", with_settings("appendonly no"), 0, "", "WARN persistence none"},
-      {"no AOF, and ttl = auto", with_settings("appendonly no", "ttl = auto")},
       {"appendfsync no", with_settings("appendfsync no"), 0, "",
        "WARN persistence appendfsync no: a crash of the server's host can lose"},
       {"appendfsync everysec", with_settings("appendfsync everysec"), 0, "", "can lose the last"},

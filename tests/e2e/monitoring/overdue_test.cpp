@@ -118,8 +118,8 @@ TEST_CASE("a success counts for the time at which it has ended, even if it is re
   VirtualTime time({"-r", network.url()}, {&server});
   const TempDir dir;
   time.advance_to(7 * kMinute);
-  Run run = time.launch({"-q", "--ttl", "auto", "--schedule", "*/10 * * * *", "job", probe(),
-                         "touch", dir.file("in"), "await", dir.file("go")})
+  Run run = time.launch({"-q", "--schedule", "*/10 * * * *", "job", probe(), "touch",
+                         dir.file("in"), "await", dir.file("go")})
                 .start();
   run.run_until([&dir] { return exists(dir.file("in")); });
 

@@ -1,4 +1,4 @@
-// With --ttl auto, a scheduled job survives an outage of its server that the default TTL does not.
+// With --ttl auto, the default, a scheduled job survives an outage that a TTL of 30 s does not.
 #include <doctest/doctest.h>
 
 #include <chrono>
@@ -20,7 +20,7 @@ using Args = std::vector<std::string>;
 /// The README's nightly job, at its scheduled time.
 class NightlyJob {
  public:
-  explicit NightlyJob(const std::string& url, const Args& options = {"--ttl", "auto"})
+  explicit NightlyJob(const std::string& url, const Args& options = {})
       : job({"-r", url}), url_(url), options_(options) {}
 
   Launch launch(const std::string& script = "true") const {
@@ -55,7 +55,7 @@ class NightlyJob {
 };
 
 // The outages take half a minute, so they share one case.
-TEST_CASE("jobs survive outages that last longer than the default TTL") {
+TEST_CASE("jobs survive outages that last longer than a TTL of 30 s") {
   SKIP_UNLESS(full_size());
   RedisServer rebooting({.persistent = true});
   RedisServer healthy;
@@ -65,13 +65,13 @@ TEST_CASE("jobs survive outages that last longer than the default TTL") {
   RedisServer& old_master = group.master();
 
   const NightlyJob running(rebooting.url());
-  const NightlyJob ending(rebooting.url("", "/1"),
-                          {"--ttl", "auto", "--attempts", "3", "-w", "2h"});
+  const NightlyJob ending(rebooting.url("", "/1"), {"--attempts", "3", "-w", "2h"});
   const NightlyJob nesting(rebooting.url("", "/2"));
   const NightlyJob signalled(rebooting.url("", "/4"));
-  const NightlyJob with_default(rebooting.url("", "/3"), {});
+  const NightlyJob with_short_ttl(rebooting.url("", "/3"), {"--ttl", "30s"});
+  const NightlyJob locking(rebooting.url("", "/5"));
   const NightlyJob partitioned(network.url());
-  const NightlyJob failing_over(group.url(), {"--ttl", "auto", "--wait-replicas", "1"});
+  const NightlyJob failing_over(group.url(), {"--wait-replicas", "1"});
   const TempDir directory;
   const std::string joined = directory.file("joined");
   const std::string nested_script = "touch " + joined + "; " + OnceJob::kBlock;
@@ -81,27 +81,29 @@ TEST_CASE("jobs survive outages that last longer than the default TTL") {
   Run waiter = ending.launch().start();
   Run nesting_run = nesting.hold(binary() + " -q job sh -c '" + nested_script + R"(' "$0")");
   nesting_run.run_until([&] { return exists(joined); });
+  Run locking_run = locking.hold(binary() + " -q db sh -c 'touch " + directory.file("locked") +
+                                 "; " + OnceJob::kBlock + R"(' "$0")");
+  locking_run.run_until([&] { return exists(directory.file("locked")); });
   Run partitioned_run = partitioned.hold();
   Run failover_run = failing_over.hold();
   Run signalled_run = signalled.hold();
-  Run default_run = with_default.hold();
+  Run short_run = with_short_ttl.hold();
   REQUIRE(wait_until(
       [&] { return group.server(1).exists(kJobKey) && group.server(2).exists(kJobKey); }));
 
   rebooting.stop();
   network.drop_all();
   old_master.kill9();
-  const auto default_expiry = std::chrono::steady_clock::now() + std::chrono::seconds(31);
+  const auto short_expiry = std::chrono::steady_clock::now() + std::chrono::seconds(31);
   ending.job.finish();
   const pid_t command = signalled_run.command();
   signalled.job.finish();
   REQUIRE(wait_until([command] { return !is_running(command); }));
   sleep_for(milliseconds(1000));
   signalled_run.signal(SIGTERM);
-  CHECK_EXIT(default_run.wait(milliseconds(60'000)), exit_with(122));
-  CHECK(contains(default_run.err(), "with --ttl auto, this job survives an outage of 4m40s"));
+  CHECK_EXIT(short_run.wait(milliseconds(60'000)), exit_with(122));
   sleep_for(
-      std::chrono::duration_cast<milliseconds>(default_expiry - std::chrono::steady_clock::now()));
+      std::chrono::duration_cast<milliseconds>(short_expiry - std::chrono::steady_clock::now()));
   CHECK_SAFETY(healthy.exists(kJobKey));
   CHECK_EXIT(signalled_run.wait(), exit_with(0));
   CHECK(contains(signalled_run.err(), "cannot record the success"));
@@ -115,6 +117,7 @@ TEST_CASE("jobs survive outages that last longer than the default TTL") {
   CHECK_EXIT(waiter.wait(), exit_with(0));
   CHECK(waiter.err() == "");
   nesting.check_success(nesting_run);
+  locking.check_success(locking_run);
   partitioned.check_success(partitioned_run);
   failing_over.check_success(failover_run);
 }
@@ -127,7 +130,6 @@ TEST_CASE("--break stops the job at the next renewal, and a healthy run sends no
   CHECK(server.script_calls() == 1);
   CHECK_EXIT(nightly.job.manage({"--break", "--yes"}), exit_with(0));
   CHECK_EXIT(run.wait(), exit_with(122));
-  CHECK_FALSE(contains(run.err(), "--ttl"));
 }
 
 TEST_CASE("the lock outlasts a crashed run by the TTL, but a finished one only by --min-hold") {
@@ -139,25 +141,40 @@ TEST_CASE("the lock outlasts a crashed run by the TTL, but a finished one only b
   CHECK(server.pttl(kJobKey) > 270'000);
 
   server.command({"FLUSHALL"});
-  CHECK_EXIT(NightlyJob(server.url(), {"--ttl", "auto", "--min-hold", "1m"}).launch().run(),
-             exit_with(0));
+  CHECK_EXIT(NightlyJob(server.url(), {"--min-hold", "1m"}).launch().run(), exit_with(0));
   CHECK(server.pttl(kJobKey) > 0);
   CHECK(server.pttl(kJobKey) <= 60'000);
 }
 
-TEST_CASE("--check shows the tolerated outage, and recommends auto unless it is set") {
+TEST_CASE("a nested lock has the TTL of the scheduled job, unless it has its own") {
+  RedisServer server;
+  const std::string nested = binary() + " -r " + server.url();
+  const std::string print = " db printenv REDLOCK_TTL_MS; ";
+  const std::string script =
+      nested + print + nested + " --ttl 40s" + print + nested + " --min-uptime 1ms -w 10s" + print;
+  CHECK(NightlyJob(server.url()).launch(script).run().out == "300000\n40000\n30000\n");
+}
+
+TEST_CASE("a retry with a short wait does not find a dead holder's lock for five minutes") {
+  RedisServer server;
+  const NightlyJob retried(server.url(), {"--attempts", "2", "-w", "2m"});
+  Run run = retried.hold();
+  run.signal(SIGKILL);
+  run.wait();
+  CHECK(server.pttl(kJobKey) <= 30'000);
+}
+
+TEST_CASE("--check shows the tolerated outage") {
   const RedisServer server;
   const auto check = [&server](const Args& options) {
     return redlock({"-r", server.url(), "--check", "--json"}).args(options).run().out;
   };
   const std::string plain = check({});
   CHECK(contains(plain, "a running job survives 13.1s without the server"));
-  CHECK(contains(plain, "up to 4m40s, add 'ttl = auto'"));
-  const std::string automatic = check({"--ttl", "auto"});
-  CHECK(contains(automatic, "one with --schedule up to 4m40s"));
-  CHECK_FALSE(contains(automatic, "add 'ttl = auto'"));
-  CHECK_FALSE(contains(check({"--ttl", "70s"}), "auto"));
-  CHECK(contains(check({"--ttl", "auto", "--schedule", "*/2 * * * *"}), "survives 42.8s"));
+  CHECK(contains(plain, "one with --schedule up to 4m40s"));
+  CHECK_FALSE(contains(check({"--ttl", "70s"}), "one with --schedule"));
+  CHECK_FALSE(contains(check({"--min-uptime", "30s"}), "one with --schedule"));
+  CHECK(contains(check({"--schedule", "*/2 * * * *"}), "survives 42.8s"));
 }
 
 }  // namespace

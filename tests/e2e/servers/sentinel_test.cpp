@@ -238,11 +238,10 @@ TEST_CASE("--check suggests a TTL that outlasts a Sentinel failover") {
   };
   CHECK(contains(check("30s"), "33.0s (down-after-milliseconds), which can stop a running job"));
   CHECK(contains(check("65s"), "use --ttl 70s"));
+  CHECK_FALSE(contains(check("65s"), "--schedule has"));
   CHECK(contains(redlock({"-r", group.url(), "--check", "--json"}).run().out,
-                 "--ttl auto would protect each job whose --schedule has an interval of 2m"));
-  CHECK_FALSE(contains(check("65s"), "auto"));
-  CHECK(contains(check("auto"), "keep 'ttl = auto', and add --ttl 70s to each job"));
-  CHECK(contains(check("auto"), "--ttl auto already protects"));
+                 "add --ttl 70s to each job that gets less; one whose --schedule has an interval "
+                 "of 2m or more is protected"));
   CHECK(contains(check("70s"), "the lease outlasts it"));
 }
 

@@ -1,4 +1,4 @@
-// The TTL that --ttl auto selects, and when it is recommended.
+// The TTL that --ttl auto selects, and when that is the default.
 #include <doctest/doctest.h>
 
 #include <variant>
@@ -45,9 +45,8 @@ TEST_CASE("--ttl auto gives 30 s to a run without a schedule, or on several serv
 }
 
 TEST_CASE("--ttl auto changes no other duration") {
-  const core::Timing plain = lock_of({"--schedule", "@daily"}).timing;
+  const core::Timing plain = lock_of({"--ttl", "30s", "--schedule", "@daily"}).timing;
   const core::Timing timing = lock_of({"--ttl", "auto", "--schedule", "@daily"}).timing;
-  CHECK(plain.ttl == Duration::seconds(30));
   CHECK(timing.renew_interval == Duration::seconds(10));
   for (const auto member :
        {&core::Timing::node_timeout, &core::Timing::kill_after, &core::Timing::kill_margin})
@@ -75,24 +74,57 @@ TEST_CASE("explicit timeouts must fit into the TTL that auto selects") {
   CHECK(usage_error({"--ttl", "auto", "-k", "1m", "job", "true"}).code == config::kExitConfig);
 }
 
-TEST_CASE("without auto, a scheduled run allows a grace period of 15 s, but not 16 s") {
-  CHECK(ttl_seconds({"-k", "15s", "--schedule", "@daily"}) == 30);
-  CHECK(usage_error({"-k", "16s", "--schedule", "@daily", "job", "true"}).code ==
-        config::kExitConfig);
+TEST_CASE("a TTL of 30 s allows a grace period of 15 s, but not 16 s") {
+  CHECK(ttl_seconds({"-k", "15s"}) == 30);
+  CHECK(usage_error({"-k", "16s", "job", "true"}).code == config::kExitConfig);
 }
 
-TEST_CASE("auto is recommended only instead of the default, and only for a longer TTL that works") {
-  CHECK(lock_of({"--schedule", "@daily"}).auto_timing);
-  for (const Words& args : {Words{},
-                            {"--ttl", "3s"},
-                            {"--schedule", "* * * * *"},
-                            {"--schedule", "@daily", "--ttl", "auto"},
-                            {"--schedule", "@daily", "--ttl", "30s"},
-                            {"--schedule", "@daily", "--ttl", "70s"},
-                            {"--schedule", "@daily", "--ttl", "2m", "--node-timeout", "15s"},
-                            {"--schedule", "@daily", "-r", "redis://a", "-r", "redis://b"}}) {
-    CHECK_FALSE(lock_of(args).auto_timing);
+TEST_CASE("auto is the default, and an explicit TTL keeps its meaning") {
+  CHECK(ttl_seconds({"--schedule", "@daily"}) == 300);
+  CHECK(ttl_seconds({"--schedule", "*/2 * * * *"}) == 60);
+  CHECK(ttl_seconds({}) == 30);
+  CHECK(ttl_seconds({"--schedule", "@daily", "--ttl", "30s"}) == 30);
+  CHECK(ttl_seconds({"--schedule", "@daily", "-r", "redis://a", "-r", "redis://b"}) == 30);
+}
+
+TEST_CASE("the default is 30 s with --min-uptime, which a longer lease would defeat") {
+  CHECK(ttl_seconds({"--schedule", "@daily", "--min-uptime", "30s"}) == 30);
+  CHECK(ttl_seconds({"--min-uptime", "30s"}, {{"REDLOCK_TTL_MS", "300000"}}) == 30);
+  CHECK(ttl_seconds({"--schedule", "@daily", "--min-uptime", "0"}) == 300);
+  CHECK(ttl_seconds({"--schedule", "@daily", "--min-uptime", "5m", "--ttl", "auto"}) == 300);
+}
+
+TEST_CASE("the default is 30 s if a retry has less than an hour to outlast a dead holder") {
+  const std::pair<Words, int> rows[] = {{{}, 30},
+                                        {{"-w", "59m"}, 30},
+                                        {{"--max-delay", "59m"}, 30},
+                                        {{"-w", "1h", "--max-delay", "4m"}, 30},
+                                        {{"-w", "1h"}, 300},
+                                        {{"-w", "1m", "--max-delay", "1h"}, 300},
+                                        {{"--max-delay", "inf"}, 300},
+                                        {{"--ttl", "auto"}, 300}};
+  for (const char* const attempts : {"2", "inf"}) {
+    for (auto [args, seconds] : rows) {
+      args.insert(args.end(), {"--schedule", "@daily", "--attempts", attempts});
+      CHECK(ttl_seconds(args) == seconds);
+    }
   }
+  CHECK(ttl_seconds({"--schedule", "@daily", "-w", "1m", "--max-delay", "4m"}) == 300);
+}
+
+TEST_CASE("a nested run takes the outer TTL, within the limits of auto") {
+  const std::pair<const char*, int> rows[] = {{"300000", 300},     {"90000", 90}, {"3600000", 300},
+                                              {"2592000000", 300}, {"2000", 30},  {"x", 30}};
+  for (const auto& [outer, seconds] : rows)
+    CHECK_MESSAGE(ttl_seconds({}, {{"REDLOCK_TTL_MS", outer}}) == seconds, outer);
+
+  const Variables nested{{"REDLOCK_TTL_MS", "300000"}};
+  CHECK(lock_of({}, nested).timing.renew_interval == Duration::seconds(10));
+  CHECK(ttl_seconds({"--ttl", "auto"}, nested) == 300);
+  CHECK(ttl_seconds({"--once-for", "1"}, nested) == 300);
+  CHECK(ttl_seconds({"--ttl", "10s"}, nested) == 10);
+  CHECK(ttl_seconds({"--schedule", "*/2 * * * *"}, nested) == 60);
+  CHECK(ttl_seconds({"-r", "redis://a", "-r", "redis://b", "-r", "redis://c"}, nested) == 30);
 }
 
 }  // namespace

@@ -88,8 +88,6 @@ TEST_CASE("a joined run renews as often as an outer run with --ttl auto") {
   const auto interval = [&outer] {
     return joined_config(config_for("lock:a"), outer).lock.timing.renew_interval;
   };
-  CHECK(interval() == Duration::seconds(100));
-  outer.occurrence = "2030-01-07T02:30";
   CHECK(interval() == Duration::seconds(10));
   outer.ttl = Duration::seconds(3600);
   CHECK(interval() == Duration::seconds(1200));

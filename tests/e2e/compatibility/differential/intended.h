@@ -20,6 +20,14 @@ struct Intended {
 
 inline std::vector<Intended> intended_differences() {
   return {
+      {"the TTL of a scheduled run is automatic by default",
+       [](Comparison& c) {
+         if (!c.step.has("--schedule") || c.step.has("--ttl")) return;
+         for (std::string& line : c.now.output)
+           line = replace_all(line, ",300000 ms,", ",30000 ms,");
+       },
+       {.steps = {{{{"--schedule", daily_schedule()}}, "job", {"./job"}}}}},
+
       {"the variable of an option that belongs on the command line is a usage error",
        [](Comparison& c) {
          if (c.step.has_variable({"--max-delay", "--overdue", "--within"}) &&
