@@ -35,13 +35,8 @@ class VirtualTime {
   void advance_to(std::int64_t seconds) {
     const std::int64_t step = kStart + seconds - (std::time(nullptr) + offset_);
     offset_ += step;
-    // Most keys are archives, whose TTL of 400 days need not be exact. They advance once a day.
-    archives_behind_ += step;
-    const std::int64_t archive_step =
-        archives_behind_ < kDay ? 0 : std::exchange(archives_behind_, 0);
     for (RedisServer* server : servers_) {
-      const Reply reply = server->command(
-          {"EVAL", kShortenTtls, "0", std::to_string(step), std::to_string(archive_step)});
+      const Reply reply = server->command({"EVAL", kShortenTtls, "0", std::to_string(step)});
       if (reply.kind == Reply::Kind::error) FAIL("cannot advance the TTLs: ", reply.text);
     }
   }
@@ -90,12 +85,11 @@ class VirtualTime {
   }
 
  private:
-  /// Subtracts ARGV[2] seconds from the TTL of each archive, and ARGV[1] from that of every other
-  /// key that is not a held lock.
+  /// Subtracts ARGV[1] seconds from the TTL of each key that is not a held lock.
   static constexpr const char* kShortenTtls = R"(
+    local step = 1000 * tonumber(ARGV[1])
     for _, key in ipairs(redis.call('KEYS', '*')) do
-      local step = 1000 * tonumber(key:find(':archive/', 1, true) and ARGV[2] or ARGV[1])
-      local ttl = step ~= 0 and redis.call('PTTL', key) or 0
+      local ttl = redis.call('PTTL', key)
       local is_lock = key:find('^lock:') and not tostring(redis.pcall('GET', key)):find('^paused')
       if ttl > 0 and not is_lock then redis.call('PEXPIRE', key, ('%.0f'):format(ttl - step)) end
     end)";
@@ -119,8 +113,6 @@ class VirtualTime {
   const Args options_;
   const std::vector<RedisServer*> servers_;
   std::int64_t offset_ = kStart - std::time(nullptr);
-  /// The seconds by which the TTLs of the archives have yet to advance.
-  std::int64_t archives_behind_ = 0;
 };
 
 }  // namespace redlock::test

@@ -52,12 +52,11 @@ void OccurrenceRecord::add(const std::string& id, const core::Start& start) {
   entries.push_front(std::move(updated));
 }
 
-std::string OccurrenceRecord::add_notice(Notice notice, const std::string& id, TimePoint now) {
+std::string OccurrenceRecord::add_notice(Notice notice, const std::string& id) {
   for (const core::Start& start : starts_of(id)) {
     if (start.run == notice.holder && start.counts()) return "-";
   }
 
-  expires = now + kRecordTtl;
   if (const auto same = std::ranges::find(notices, notice.subject, &Notice::subject);
       same != notices.end())
     return same->reporter;

@@ -5,12 +5,9 @@
 #include <list>
 #include <string>
 
-#include "base/time.h"
 #include "core/occurrence.h"
 
 namespace redlock::sim {
-
-inline constexpr Duration kRecordTtl = Duration::seconds(400LL * 24 * 3600);
 
 /// As store::Notice, for an incident that has a subject.
 struct Notice {
@@ -36,11 +33,10 @@ struct OccurrenceRecord {
   void add(const std::string& id, const core::Start& start);
   /// As add_notice.lua, for an observer of the occurrence `id`. Returns the reporter, or "-" for
   /// nobody. The quiet period outlasts any simulation.
-  std::string add_notice(Notice notice, const std::string& id, TimePoint now);
+  std::string add_notice(Notice notice, const std::string& id);
 
   std::list<Notice> notices;  ///< the latest first
   std::list<Entry> entries;   ///< last updated first
-  TimePoint expires;          ///< on the server's clock
 };
 
 }  // namespace redlock::sim

@@ -187,15 +187,10 @@ void Server::record_release(const Message& message) {
                            slot, local());
 }
 
-OccurrenceRecord& Server::record() {
-  if (data_.record.expires <= local()) data_.record = {};
-  return data_.record;
-}
-
 std::string Server::add_notice(const Notice& notice, const std::string& id) {
   if (world_.plan.broken.notices_are_lost) return notice.reporter;
   if (world_.plan.broken.notices_name_nobody) return "-";
-  return record().add_notice(notice, id, local());
+  return record().add_notice(notice, id);
 }
 
 core::Outcome Server::acquire_once(const Message& message) {
@@ -207,7 +202,6 @@ core::Outcome Server::acquire_once(const Message& message) {
   core::Outcome outcome = acquire(message, finished && !world_.plan.broken.finished_is_ignored);
   if (outcome.reply_code == core::ReplyCode::failed && refuses_new_keys()) return outcome;
   if (outcome.reply_code == core::ReplyCode::granted) record_start(message);
-  record().expires = local() + kRecordTtl;
   outcome.previous_run = previous_run(message);
   outcome.starts = record().starts_of(id);
   if (world_.plan.broken.hidden_starts) {
@@ -226,7 +220,6 @@ void Server::record_start(const Message& message) {
   if (start.state == core::Start::State::running)
     start.state = broken.running_stored_as.value_or(start.state);
   record().add(message.occurrence, start);
-  data_.record.expires = local() + kRecordTtl;
   world_.checks.occurrences.on_stored(*this, message);
   if (world_.on_record_written) world_.on_record_written(*this);
 }

@@ -93,7 +93,7 @@ class Server {
     occurrence_subscribers_.erase(run);
   }
   /// Empty if the record has expired.
-  OccurrenceRecord& record();
+  OccurrenceRecord& record() { return data_.record; }
   RunHistory& history() { return data_.history; }
   /// See OccurrenceRecord::add_notice().
   std::string add_notice(const Notice& notice, const std::string& id);

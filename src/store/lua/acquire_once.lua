@@ -53,7 +53,16 @@ local function mark_refusal(starts, paused)
   if not paused and starts:find(SCHEDULE, 1, true) then return end
   local name = paused and 'paused' or 'schedule'
   local text = with_mark(redis.pcall('GET', RECORD_KEY), name, TOKEN:match('%d+$'), SCHEDULE)
-  if text then redis.pcall('SET', RECORD_KEY, text, 'PX', RECORD_TTL_MS) end
+  if text then write_record(text) end
+end
+
+-- Earlier releases have stored these keys with an expiry. PERSIST would need another permission.
+local function remove_expiry(has_archive)
+  local function expires(ttl) return not is_error(ttl) and ttl >= 0 end
+  if expires(redis.pcall('PTTL', RECORD_KEY)) then write_record(redis.call('GET', RECORD_KEY)) end
+  if has_archive and expires(redis.pcall('PTTL', ARCHIVE_KEY)) then
+    write_archive(redis.call('GET', ARCHIVE_KEY))
+  end
 end
 
 -- If KEY and {KEY} share this record, the first of them to run marks it as its own. The other is
@@ -61,7 +70,7 @@ end
 if OWNER ~= '' then
   local text, other = with_mark(redis.pcall('GET', RECORD_KEY), 'owner', '0', OWNER)
   if other then return {SHARED_RECORD} end
-  if text then redis.pcall('SET', RECORD_KEY, text, 'PX', RECORD_TTL_MS) end
+  if text then redis.pcall('SET', RECORD_KEY, text) end
 end
 
 local stored = read_occurrence()
@@ -81,8 +90,7 @@ if reply[1] == OK and START ~= '' then
   evicted = record_start(stored)
   if is_error(evicted) then return evicted end
 else
-  redis.pcall('PEXPIRE', RECORD_KEY, RECORD_TTL_MS)
-  if stored.archive then redis.pcall('PEXPIRE', ARCHIVE_KEY, RECORD_TTL_MS) end
+  remove_expiry(stored.archive)
   if SCHEDULE ~= '' and reply[1] ~= OK then mark_refusal(stored.starts, reply.paused) end
 end
 

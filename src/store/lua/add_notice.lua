@@ -1,9 +1,8 @@
 -- Stores a notice (see store/README.md) in the record, and selects the run that reports it.
 -- Returns an error, {INVALID_RECORD} or {OK, REPORTER, QUIET_UNTIL}. REPORTER is a run ID, or '-'
 -- for nobody.
---#include lib/common.lua
---#include lib/record.lua
 
+-- luacheck: ignore 211/[%u_]+
 local RECORD_KEY = KEYS[1]
 -- The run that becomes the reporter, unless an earlier notice has already named one.
 local RUN_ID = ARGV[1]
@@ -20,6 +19,9 @@ local OCCURRENCE = ARGV[8]
 local HOLDER = ARGV[9]
 -- Whether SUBJECT is reported again for another CAUSE; see store::OncePer.
 local PER_CAUSE = ARGV[10] == '1'
+
+--#include lib/common.lua
+--#include lib/record.lua
 
 local MAX_NOTICES = 20
 -- A notice from more than this many seconds in the future has no quiet period. Otherwise a host
@@ -41,8 +43,11 @@ starts = starts:gsub('@[^\t]*', '')
 starts = starts:gsub('cancelled [^\t]*', '')
 if starts:find(' ' .. HOLDER .. '.', 1, true) then return {OK, '-', '0'} end
 
--- PEXPIRE comes first: once a script has written, it may use SET even when memory is full.
-redis.call('PEXPIRE', RECORD_KEY, RECORD_TTL_MS)
+-- Even an unchanged record is written, so that --remind finds a server that rejects writes.
+local function store(record, run, quiet)
+  local reply = write_record(record)
+  return is_error(reply) and reply or {OK, run, quiet}
+end
 
 local kept, reporter, quiet_until, has_cause = {''}, RUN_ID, QUIET_UNTIL, false
 -- Counts notices with and without a subject separately, so many skips do not displace the latter.
@@ -51,7 +56,7 @@ counts[SUBJECT == '-'] = 1
 for notice in notices:gmatch('\t[^\t]+') do
   local run, quiet, cause, subject, time = notice:match('@(%S+) (%d+) (%S+) (%S+) (%d+)')
   local cause_matches = cause == CAUSE or not PER_CAUSE
-  if subject == SUBJECT and subject ~= '-' and cause_matches then return {OK, run, quiet} end
+  if subject == SUBJECT and subject ~= '-' and cause_matches then return store(text, run, quiet) end
 
   -- Only the latest notice with CAUSE decides.
   if cause == CAUSE and not has_cause then
@@ -59,7 +64,7 @@ for notice in notices:gmatch('\t[^\t]+') do
     local age = tonumber(TIME) - tonumber(time)
     local applies = tonumber(time) >= tonumber(SINCE) and age >= -MAX_CLOCK_AHEAD
     if applies and tonumber(TIME) < tonumber(quiet) then
-      if SUBJECT == '-' then return {OK, run, quiet} end
+      if SUBJECT == '-' then return store(text, run, quiet) end
       reporter = run
       quiet_until = quiet
     end
@@ -74,6 +79,4 @@ end
 
 local fields = {reporter, quiet_until, CAUSE, SUBJECT, TIME, DETAILS}
 kept[1] = '\tcancelled 0.0@' .. table.concat(fields, ' ')
-text = header .. id .. table.concat(kept) .. '\n' .. others
-redis.call('SET', RECORD_KEY, text, 'PX', RECORD_TTL_MS)
-return {OK, reporter, quiet_until}
+return store(header .. id .. table.concat(kept) .. '\n' .. others, reporter, quiet_until)

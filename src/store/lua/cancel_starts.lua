@@ -4,13 +4,15 @@
 -- A result that arrives late must not undo this. A cancelled start therefore keeps its attempt
 -- number, so that merge_start() in lib/occurrence.lua ignores such a result. For the same reason,
 -- starts that the key does not have are added.
---#include lib/common.lua
---#include lib/record.lua
 
+-- luacheck: ignore 211/[%u_]+
 local RECORD_KEY = KEYS[1]
 local OCCURRENCE = ARGV[1]
 -- The starts to cancel: 'cancelled TOKEN' for each, with a tab before each.
 local STARTS = ARGV[2]
+
+--#include lib/common.lua
+--#include lib/record.lua
 
 -- A key with this many lines gets no new one, so it stays within the limits of lib/occurrence.lua.
 local MAX_LINES = 128
@@ -41,7 +43,5 @@ if stored == '' then
 end
 text = text:sub(1, before) .. OCCURRENCE .. starts .. '\n' .. text:sub(after + 1)
 
--- PEXPIRE comes first: once a script has written, it may use SET even when memory is full.
-local reply = redis.pcall('PEXPIRE', RECORD_KEY, RECORD_TTL_MS)
-if not is_error(reply) then reply = redis.pcall('SET', RECORD_KEY, text, 'PX', RECORD_TTL_MS) end
+local reply = write_record(text)
 return is_error(reply) and reply or {OK}

@@ -264,6 +264,39 @@ TEST_CASE("the versions share the attempts and the success of an occurrence, and
   }
 }
 
+TEST_CASE("the previous release reads a stopped attempt as its own kind of failure, and retries") {
+  SKIP_UNLESS(has_previous_release());
+  const Quorum quorum(1);
+  const TempDir dir;
+  const std::string in = dir.file("in");
+  const std::string script = "trap 'exit 0' TERM; touch " + in + "; while :; do sleep 0.05; done";
+  Run stopped = launch(Version::current, quorum, {"--once-for", "1", "job", "-c", script}).start();
+  stopped.run_until([&in] { return exists(in); });
+  stopped.signal(SIGTERM);
+  CHECK_EXIT(stopped.wait(), killed_by(SIGTERM));
+
+  const auto history = [&quorum](Version version) {
+    return lines_of(launch(version, quorum, {"--history", "job"}).run().out).at(1);
+  };
+  CHECK(contains(history(Version::previous), "SIGTERM"));
+  CHECK_FALSE(contains(history(Version::previous), "ok, after"));
+  CHECK(history(Version::previous) == history(Version::current));
+  CHECK_EXIT(launch(Version::previous, quorum, {"--once-for", "1", "job", "false"}).run(),
+             exit_with(1));
+}
+
+TEST_CASE("the versions share a success although only the previous one lets it expire") {
+  SKIP_UNLESS(has_previous_release());
+  for (const auto& [first, second] : kBothOrders) {
+    CAPTURE(name_of(first));
+    Quorum quorum(1);
+    CHECK_EXIT(launch(first, quorum, {"--once-for", "1", "job", "true"}).run(), exit_with(0));
+    CHECK_EXIT(launch(second, quorum, {"--once-for", "1", "job", "false"}).run(), exit_with(0));
+    const bool expires = quorum[0].pttl("{lock:job}:once{lock:job}:fence") > 0;
+    CHECK(expires == (second == Version::previous));
+  }
+}
+
 TEST_CASE("the versions share and monitor a job that has a crontab line and a timer") {
   SKIP_UNLESS(has_previous_release());
   for (const auto& [first, second] : kBothOrders) {

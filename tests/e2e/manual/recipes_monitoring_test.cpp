@@ -207,7 +207,7 @@ TEST_CASE("monitoring: the alert fires for a selected job whose history was evic
   const std::string record = "{lock:dump}:once{lock:dump}:fence";
   REQUIRE(server.exists(history));
   REQUIRE(server.exists(record));
-  server.command({"CONFIG", "SET", "maxmemory-policy", "volatile-lru"});
+  server.command({"CONFIG", "SET", "maxmemory-policy", "allkeys-lru"});
   server.command({"CONFIG", "SET", "maxmemory", "1"});
   REQUIRE(wait_until([&] { return !server.exists(history) && !server.exists(record); }));
   server.command({"CONFIG", "SET", "maxmemory", "0"});

@@ -167,19 +167,6 @@ TEST_CASE("--schedule allows one attempt for the latest scheduled time") {
   CHECK(job.starts().substr(4) == "-02-29T02:30;");
 }
 
-TEST_CASE("the record and the archive of an ID expire 400 days after their last use") {
-  RedisServer server;
-  const OnceJob job(server);
-  CHECK_EXIT(job.run("x"), exit_with(0));
-  const long long days_399 = 399LL * 86'400'000;
-  for (const std::string& key : {kJobRecord, store::archive_key(LockKey(kJobKey), "x")}) {
-    CHECK(server.pttl(key) > days_399);
-    server.command({"PEXPIRE", key, "100000"});
-    job.run("x");
-    CHECK(server.pttl(key) > days_399);
-  }
-}
-
 TEST_CASE("endless retries neither grow the record nor displace other occurrences") {
   RedisServer server;
   const OnceJob job(server);

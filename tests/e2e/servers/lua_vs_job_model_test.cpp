@@ -119,8 +119,8 @@ class Sequence {
     } else if (choice < 84) {
       forget();
     } else if (choice == 84 && !always_fails_) {
-      // Reaches the expiry of the history or the record exactly, or exceeds it.
-      advance_to(now_ + (pick(3) == 0 ? StoredJob::kRecordSeconds : StoredJob::kHistorySeconds));
+      // Reaches the expiry of the history exactly, or exceeds it by more than a year.
+      advance_to(now_ + StoredJob::kHistorySeconds * (pick(3) == 0 ? 6 : 1));
     }
     compare();
     if (pick(4) == 0) return;
@@ -273,7 +273,7 @@ class Sequence {
     for (const std::string& key :
          {store::occurrence_key(key_), store::archive_key(key_, occurrence.id)})
       evaluate(redis::eval_command(store::scripts::kCancelStarts, {key}, {occurrence.id, starts}));
-    model_.forget(occurrence.id, now_);
+    model_.forget(occurrence.id);
     covered.insert("forgotten");
   }
 

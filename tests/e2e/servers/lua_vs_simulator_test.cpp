@@ -245,7 +245,8 @@ class Sequence {
       ++generation_;
       checker_.record = {};
     } else if (choice == 96 && once_ && !basic_) {
-      advance_clock(sim::kRecordTtl.ms() / (1 + pick(2)));
+      // This expires the history, but not the record.
+      advance_clock(store::kHistoryTtl.ms() * (1 + pick(5)));
     } else {
       constexpr RequestKind kinds[] = {
           RequestKind::acquire, RequestKind::acquire, RequestKind::heal, RequestKind::renew,
@@ -477,8 +478,7 @@ class Sequence {
       REQUIRE(stored != candidates.end());
       REQUIRE(format_starts(starts) == format_starts(stored->starts));
     }
-    REQUIRE(std::to_string((record.expires - node_.local()).ms()) ==
-            server_.command({"HGET", "ttl", key}).text);
+    REQUIRE(server_.command({"HEXISTS", "ttl", key}).integer == 0);
   }
 
   void advance_clock(std::int64_t ms) {

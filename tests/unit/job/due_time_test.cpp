@@ -247,7 +247,7 @@ TEST_CASE("forgetting an occurrence does not end an alarm") {
     job.succeed(night(0));
   }
   job.fail(night(1));
-  job.server.forget(job.run_at(night(1), 0).occurrence, night(1) + kHour);
+  job.server.forget(job.run_at(night(1), 0).occurrence);
   CHECK(job.due(night(1) + (2 * kHour)) == night(1));
   CHECK(job.overdue(night(1) + (2 * kHour)) == Answer::yes);
 }
@@ -260,7 +260,7 @@ TEST_CASE("only a later success clears a failure") {
   }
   SUBCASE("a success was forgotten") {
     job.succeed(end - 1, 1);
-    job.server.forget(job.run_at(night(1), 0).occurrence, end);
+    job.server.forget(job.run_at(night(1), 0).occurrence);
   }
   SUBCASE("a manual success has cleared the first attempt") {
     job.fail(night(1));

@@ -5,7 +5,7 @@
 // The result may differ from the rules only in these cases, which redlock-run-limits(7) lists:
 //   (a) The schedule has changed, and no run has stored the new one yet.
 //   (b) The history has expired, and with it a manual success or the end of a run of version 1.0.0.
-//   (c) No run has stored a schedule yet, or the record has expired.
+//   (c) No run has stored a schedule yet.
 //   (d) A host with version 1.0.0 has set a pause, or only such hosts have started the job.
 //   (e) The schedule was changed back to an earlier one, and runs were refused around the change.
 //   (f) After many failures in a row, an alarm names a later due time.
@@ -442,7 +442,7 @@ class World {
 
   void change_pause(const PauseCommand& command) {
     const bool was_paused = is_paused();
-    const bool has_record = servers_.front().has_record(now_);
+    const bool has_record = servers_.front().has_record();
     const admin::PauseTarget target = command.target(read());
     for (StoredJob& server : reachable_servers()) {
       if (pause_version_ == Version::current) {
@@ -525,13 +525,6 @@ class World {
     }
     // Case (b).
     if (!server.has_history(now_)) strictest_.last_success = recorded_success_;
-    if (server.has_record(now_)) return;
-    // Case (c): the job is new again.
-    is_schedule_stored_ = is_pause_marked_ = false;
-    recorded_success_ = 0;
-    most_lenient_.failures.clear();
-    strictest_.acknowledged = 0;
-    strictest_.pauses.clear();
   }
 
   // The monitor.

@@ -49,7 +49,6 @@ class StoredJob {
  public:
   using RunPointer = std::shared_ptr<const StoredRun>;
   static constexpr std::int64_t kHistorySeconds = store::kHistoryTtl.ms() / 1000;
-  static constexpr std::int64_t kRecordSeconds = 400LL * 86'400;
   static constexpr std::size_t kRecordLines = 64;
   /// --attempts of all runs.
   static constexpr std::uint32_t kAttempts = 3;
@@ -83,7 +82,7 @@ class StoredJob {
   }
 
   /// Cancels the starts of the occurrence `id`, which must have some, as --forget does.
-  void forget(const std::string& id, std::int64_t now) {
+  void forget(const std::string& id) {
     Line& line = *std::ranges::find(lines_, id, &Line::id);
     for (Entry& entry : line.starts) {
       entry.start();
@@ -91,14 +90,13 @@ class StoredJob {
       entry.state = Entry::State::cancelled;
     }
     line.is_archived = false;
-    record_expiry_ = now + kRecordSeconds;
   }
 
   /// Executes `command`, which must be a call of set_mark.lua.
   void set_mark(const redis::Command& command, std::int64_t now) {
     expire(now);
     const auto arguments = command.end() - 3;
-    set_mark(arguments[0], arguments[1], arguments[2], now);
+    set_mark(arguments[0], arguments[1], arguments[2]);
   }
 
   /// --pause until `end`, which may be kEndless. `glob` is empty for a pause by name.
@@ -122,7 +120,7 @@ class StoredJob {
     return Duration::seconds(std::max<std::int64_t>(pause_end() - now, 0));
   }
   bool has_history(std::int64_t now) const { return now < history_.expiry; }
-  bool has_record(std::int64_t now) const { return now < record_expiry_; }
+  bool has_record() const { return !lines_.empty(); }
 
   /// What a listing reads, except for the last failure that the history has trimmed.
   job::JobCopy read(std::int64_t now) const {
@@ -132,7 +130,7 @@ class StoredJob {
     if (now < pause_end())
       copy.pause = {{.host = "host", .since = from_unix(last_pause().begin)}, pause_left(now)};
     if (has_history(now)) copy.history = read_history(now);
-    if (!has_record(now)) return copy;
+    if (!has_record()) return copy;
     store::OccurrenceRecord record{.marks = parsed_marks_};
     for (const Line& line : lines_) {
       if (line.starts.empty()) continue;
@@ -199,10 +197,6 @@ class StoredJob {
   void expire(std::int64_t now) {
     if (holder_ && now >= holder_->end) holder_ = nullptr;
     if (!has_history(now)) history_ = {.created = now};
-    if (has_record(now)) return;
-    lines_.clear();
-    marks_.clear();
-    parsed_marks_ = {};
   }
 
   const std::vector<Entry>& starts_of(const std::string& id) const {
@@ -224,7 +218,6 @@ class StoredJob {
 
   void refuse(const StoredRun& run, bool is_paused) {
     if (run.occurrence.empty()) return;
-    if (has_record(run.start)) record_expiry_ = run.start + kRecordSeconds;
     if (run.details.schedule.empty()) return;
     for (const Entry& entry : starts_of(run.occurrence)) {
       const store::StartDetails& stored = entry.run->details;
@@ -233,11 +226,10 @@ class StoredJob {
         return;
     }
     set_mark(is_paused ? "paused" : "schedule", std::to_string(run.start + run.skew),
-             store::format_schedule(run.details), run.start);
+             store::format_schedule(run.details));
   }
 
-  void set_mark(const std::string& name, const std::string& time, const std::string& value,
-                std::int64_t now) {
+  void set_mark(const std::string& name, const std::string& time, const std::string& value) {
     const auto schedule_of = [](const std::string& text) {
       return text.substr(0, text.rfind(";due=") + 1);
     };
@@ -251,12 +243,11 @@ class StoredJob {
       text +=
           fmt::format("\tcancelled 0.0@{} {} {} {}", its_name, each.first, each.time, each.value);
     parsed_marks_ = store::parse_marks(text);
-    update_line(std::string(store::kMarksId), now);
+    update_line(std::string(store::kMarksId));
   }
 
   /// Moves the line `id` to the front of the record, or adds it there.
-  Line& update_line(const std::string& id, std::int64_t now) {
-    record_expiry_ = now + kRecordSeconds;
+  Line& update_line(const std::string& id) {
     auto line = lines_.begin();
     while (line != lines_.end() && line->id != id) ++line;
     if (line == lines_.end()) return lines_.emplace_front(Line{id});
@@ -274,7 +265,7 @@ class StoredJob {
     if (entries.size() > store::kMaxHistoryEntries) entries.pop_back();
 
     if (entry.run->occurrence.empty()) return;
-    Line& line = update_line(entry.run->occurrence, now);
+    Line& line = update_line(entry.run->occurrence);
     line.is_archived = true;
     std::erase_if(line.starts, is_same_run);
     line.starts.insert(line.starts.begin(), entry);
@@ -340,7 +331,6 @@ class StoredJob {
   /// By name.
   std::map<std::string, Mark> marks_;
   store::Marks parsed_marks_;
-  std::int64_t record_expiry_ = 0;
 };
 
 }  // namespace redlock::test

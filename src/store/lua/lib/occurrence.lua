@@ -72,6 +72,12 @@ local function make_room(lines, limit)
   return lines:sub(1, length), lines:sub(length + 1)
 end
 
+-- Like write_record(). Some proxies do not allow a key in a variable.
+local function write_archive(text)
+  local reply = redis.pcall('PEXPIRE', ARCHIVE_KEY, INTERIM_TTL_MS)
+  return is_error(reply) and reply or redis.pcall('SET', ARCHIVE_KEY, text)
+end
+
 local function has_schedule(starts)
   return starts:find(' [schedule=', 1, true) ~= nil
 end
@@ -96,18 +102,15 @@ local function record_start(stored)
     end
   end
 
-  -- PEXPIRE comes first: once a script has written, it may use SET even when memory is full.
-  -- Dragonfly has no such exception.
-  redis.call('PEXPIRE', RECORD_KEY, RECORD_TTL_MS)
   if stored.archive then
     recent, rest = make_room(stored.archive, MAX_ARCHIVED)
     if rest ~= '' then evicted = rest end
     local line = OCCURRENCE .. stored.starts:gsub(' %[%a[^\t]*%]', '') .. '\n'
-    local reply = redis.pcall('SET', ARCHIVE_KEY, header .. line .. recent, 'PX', RECORD_TTL_MS)
+    local reply = write_archive(header .. line .. recent)
     if is_error(reply) then return reply end
   end
 
-  local reply = redis.pcall('SET', RECORD_KEY, table.concat(lines), 'PX', RECORD_TTL_MS)
+  local reply = write_record(table.concat(lines))
   return is_error(reply) and reply or evicted
 end
 

@@ -1,8 +1,10 @@
--- Parses an occurrence record or an archive; see "Occurrence record" in store/README.md.
+-- Parses and writes an occurrence record or an archive; see "Occurrence record" in store/README.md.
 --#include lib/common.lua
 
--- A record or an archive expires 400 days after its last use.
-local RECORD_TTL_MS = 34560000000
+-- luacheck: read globals RECORD_KEY
+
+-- 400 days. It remains only if SET fails, as on a full Dragonfly, and outlasts a yearly schedule.
+local INTERIM_TTL_MS = 34560000000
 
 local header = 'occurrences\n'
 local archived = '\tcancelled 0.0@archived'
@@ -21,4 +23,12 @@ local function split_record(text, id)
   local starts = text:sub(tab, after - 1)
   if starts:gsub('\t%S+ %x+%.%d+@[^\t]*', '') ~= '' then return end
   return starts, text:sub(#header + 1, before) .. text:sub(after + 1)
+end
+
+-- Stores the record without an expiry, so that the volatile-* policies cannot evict it. Returns the
+-- reply to SET, or an error.
+local function write_record(text)
+  -- PEXPIRE comes first: once a script has written, it may use SET even when memory is full.
+  local reply = redis.pcall('PEXPIRE', RECORD_KEY, INTERIM_TTL_MS)
+  return is_error(reply) and reply or redis.pcall('SET', RECORD_KEY, text)
 end
