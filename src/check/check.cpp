@@ -12,6 +12,7 @@
 
 #include "base/printable.h"
 #include "base/text.h"
+#include "check/address_check.h"
 #include "check/findings.h"
 #include "check/master_check.h"
 #include "check/outage_tolerance.h"
@@ -256,6 +257,12 @@ int check_servers(const config::Config& config, client::BatchClient& client, Log
 
   std::vector<Finding> list = evaluate_list(config, masters);
   check_connections(config, client, failed, list);
+  for (const MasterCheck& node : masters) {
+    if (node.failure) continue;
+    if (const auto finding = check_addresses(node.facts.url, node.server_index, client))
+      list.push_back(*finding);
+  }
+
   const std::vector<Finding> pauses =
       check_pauses(config, client, usable_masters(config, masters), log);
   list.insert(list.end(), pauses.begin(), pauses.end());

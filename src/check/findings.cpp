@@ -214,17 +214,21 @@ class ServerChecks {
 
   void check_eviction() {
     const std::string policy = facts_.info.field("maxmemory_policy");
-    if (facts_.info.may_evict()) {
-      std::string risk = "the server may evict locks when its memory is full";
-      if (config_.lock.occurrence.exists())
-        risk += ", and a job can run again if its occurrence record is evicted";
-      return add(Severity::warning, "eviction",
-                 fmt::format("{}: {}; {}", policy, risk, eviction_remedy()));
-    }
     if (policy.empty()) {
       return add(
           Severity::warning, "eviction",
           "unknown: INFO has no maxmemory_policy; make sure that the server does not evict keys");
+    }
+
+    // Redis Enterprise omits the field, although its memory is always limited.
+    const bool lacks_limit = policy != "noeviction" && facts_.info.field("maxmemory").empty();
+    if (facts_.info.may_evict() || lacks_limit) {
+      std::string risk = "the server may evict locks when its memory is full";
+      if (lacks_limit) risk = "the memory limit is unknown (INFO has no maxmemory), so " + risk;
+      if (config_.lock.occurrence.exists() && !policy.starts_with("volatile-"))
+        risk += ", and a job can run again if its occurrence record is evicted";
+      return add(Severity::warning, "eviction",
+                 fmt::format("{}: {}; {}", policy, risk, eviction_remedy()));
     }
     if (facts_.info.number("maxmemory") == 0 && policy != "noeviction") {
       return accept_setting("eviction", policy + ", but memory is not limited (maxmemory)");

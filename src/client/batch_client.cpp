@@ -386,6 +386,12 @@ std::optional<redis::Failure> BatchClient::try_lease_connection(std::size_t serv
   return failure;
 }
 
+std::vector<redis::Address> BatchClient::addresses_of(const Endpoint& endpoint) {
+  const std::deque<redis::Address> known = redis::known_addresses(endpoint);
+  if (!known.empty()) return {known.begin(), known.end()};
+  return lookup_cache_.addresses(endpoint).last().value_or(std::vector<redis::Address>());
+}
+
 Query::Batch Pipeline::next(const std::vector<Reply>& replies, Duration took) {
   elapsed_ = took;
   if (!replies.empty()) {

@@ -138,6 +138,9 @@ class BatchClient {
   /// disconnects again. Returns the failure that the run would report.
   std::optional<redis::Failure> try_lease_connection(std::size_t server_index);
 
+  /// The addresses of `endpoint`, without a new lookup; empty if no query has resolved its name.
+  std::vector<redis::Address> addresses_of(const redis::Endpoint& endpoint);
+
  private:
   std::set<std::size_t> all_servers() const;
   void run(const std::set<std::size_t>& indexes, Scope scope, const AddHandler& add_handler);

@@ -89,6 +89,8 @@ Peer read_address(const sockaddr_storage& storage) {
 
 std::string Endpoint::display() const {
   if (!socket_path.empty()) return "unix:" + printable(socket_path);
+  if (!address.empty()) return Endpoint{.host = address, .port = port}.display();
+
   const bool v6 = host.find(':') != std::string::npos;
   return fmt::format("{}:{}", v6 ? "[" + host + "]" : printable(host, 255), port);
 }
@@ -115,12 +117,21 @@ bool is_same_server(const Endpoint& a, const Endpoint& b) {
 
 std::deque<Address> known_addresses(const Endpoint& endpoint) {
   if (!endpoint.socket_path.empty()) return {socket_address(endpoint.socket_path)};
+  if (!endpoint.address.empty()) return {*numeric_address(endpoint.address, endpoint.port)};
   // Map localhost to the loopback addresses; RFC 6761 says not to ask a name server for it.
   if (canonical_host(endpoint.host) == "127.0.0.1" && !is_numeric(endpoint.host)) {
     return {*numeric_address("127.0.0.1", endpoint.port), *numeric_address("::1", endpoint.port)};
   }
   if (const auto address = numeric_address(endpoint.host, endpoint.port)) return {*address};
   return {};
+}
+
+Endpoint with_address(Endpoint endpoint, const Address& address) {
+  std::array<char, INET6_ADDRSTRLEN> text{};
+  const Peer peer = read_address(address.storage);
+  ::inet_ntop(address.storage.ss_family, peer.address.data(), text.data(), text.size());
+  endpoint.address = text.data();
+  return endpoint;
 }
 
 Peer peer_of(int fd) {

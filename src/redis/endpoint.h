@@ -19,6 +19,8 @@ struct Endpoint {
   std::string host = {};
   std::uint16_t port = 0;
   std::string socket_path = {};
+  /// If set, the one numeric address of `host` to connect to. TLS still uses `host`.
+  std::string address = {};
 
   bool operator==(const Endpoint&) const = default;
   /// host:port, [v6]:port or unix:/path, for messages.
@@ -39,6 +41,9 @@ bool is_same_server(const Endpoint& a, const Endpoint& b);
 
 /// The addresses that need no DNS: of a socket, a numeric host or localhost. Empty for other names.
 std::deque<Address> known_addresses(const Endpoint& endpoint);
+
+/// `endpoint`, limited to `address`, which is one of those of its host.
+Endpoint with_address(Endpoint endpoint, const Address& address);
 
 /// The remote address of a connection, used to detect a server that is listed twice.
 struct Peer {

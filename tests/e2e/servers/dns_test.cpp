@@ -90,6 +90,68 @@ TEST_CASE("the addresses of a host name are tried until one connects") {
              exit_with(0));
 }
 
+/// Two servers on one port, and the name locks.test for the addresses of both.
+struct TwoServers {
+  explicit TwoServers(const std::vector<std::string>& arguments = {})
+      : first({.arguments = arguments, .addresses = {"127.0.0.1", "127.0.0.3"}}),
+        second({.arguments = arguments, .port = first.port(), .addresses = {"127.0.0.2"}}) {
+    names.set_entries("127.0.0.1 locks.test\n127.0.0.2 locks.test\n");
+  }
+
+  ProcessResult check() const {
+    return redlock({"-r", url(first), "--check", "--json"}).under(names.wrapper()).run();
+  }
+  void expect_approval() const {
+    const ProcessResult result = check();
+    CHECK_MESSAGE(!contains(result.out, " leads to "), result.out);
+  }
+
+  RedisServer first;
+  RedisServer second;
+  HostsFile names;
+};
+
+TEST_CASE("--check fails if a host name leads to two unrelated masters") {
+  SKIP_UNLESS(is_privileged());
+  TwoServers site;
+  const ProcessResult result = site.check();
+  CHECK_EXIT(result, exit_with(78));
+  CHECK(contains(result.out, site.first.name()));
+  CHECK(contains(result.out, site.second.name()));
+  CHECK(contains(result.out, "which are unrelated masters"));
+
+  site.second.command({"ACL", "SETUSER", "default", "-info"});
+  const ProcessResult unknown = site.check();
+  CHECK_EXIT(unknown, exit_with(0));
+  CHECK(contains(unknown.out, "unknown whether they are the same server"));
+}
+
+TEST_CASE("--check accepts a name that also leads to a replica, the same server, or nothing") {
+  SKIP_UNLESS(is_privileged());
+  TwoServers site;
+  site.second.command({"REPLICAOF", "127.0.0.1", std::to_string(site.first.port())});
+  site.names.set_entries(
+      "127.0.0.1 locks.test\n127.0.0.2 locks.test\n127.0.0.3 locks.test\n127.0.0.7 locks.test\n");
+  site.expect_approval();
+}
+
+TEST_CASE("--check accepts a name for the nodes of one cluster, but not of two") {
+  SKIP_UNLESS(is_privileged());
+  const ReservedPort bus;
+  const std::string bus_port = std::to_string(bus.number());
+  TwoServers site({"--cluster-enabled", "yes", "--cluster-port", bus_port});
+  CHECK(contains(site.check().out, "which are unrelated masters"));
+
+  site.first.command({"CLUSTER", "MEET", "127.0.0.2", std::to_string(site.first.port()), bus_port});
+  const auto knows = [](RedisServer& node, RedisServer& other) {
+    return contains(node.command({"CLUSTER", "NODES"}).text,
+                    other.command({"CLUSTER", "MYID"}).text);
+  };
+  REQUIRE(
+      wait_until([&] { return knows(site.first, site.second) && knows(site.second, site.first); }));
+  site.expect_approval();
+}
+
 TEST_CASE("a server is reachable over IPv6, by address and by name") {
   SKIP_UNLESS(is_privileged());
   SKIP_UNLESS(has_ipv6());

@@ -188,7 +188,7 @@ TEST_CASE("the advice to change a setting includes the replicas, if there are an
 
 TEST_CASE("with an occurrence, eviction and missing persistence warn of a repeated job") {
   ServerFacts facts = good_server();
-  facts.info = info("uptime_in_seconds:90000\nmaxmemory:9\nmaxmemory_policy:volatile-lru\n");
+  facts.info = info("uptime_in_seconds:90000\nmaxmemory:9\nmaxmemory_policy:allkeys-lru\n");
   config::Config config = default_config();
   config.lock.min_uptime = config.lock.timing.ttl;
   config.lock.occurrence.id = "v1";
@@ -196,6 +196,20 @@ TEST_CASE("with an occurrence, eviction and missing persistence warn of a repeat
   REQUIRE(found.size() == 2);
   for (const std::string& text : found) CHECK(text.find("job can run again") != std::string::npos);
   CHECK(faults(good_server(), config).empty());
+
+  facts.info = info("uptime_in_seconds:90000\nmaxmemory:9\nmaxmemory_policy:volatile-lru\n");
+  CHECK_FALSE(test::contains(faults(facts, config).at(0), "job can run again"));
+}
+
+TEST_CASE("without the field maxmemory, only noeviction is approved") {
+  ServerFacts facts = good_server();
+  const std::string fields = "uptime_in_seconds:90000\naof_enabled:1\nmaxmemory_policy:";
+  facts.info = info(fields + "volatile-lru\n");
+  REQUIRE(faults(facts).size() == 1);
+  CHECK(faults(facts)[0].starts_with("eviction: volatile-lru: the memory limit is unknown"));
+
+  facts.info = info(fields + "noeviction\n");
+  CHECK(faults(facts).empty());
 }
 
 TEST_CASE("an OK finding says what it does not cover") {
