@@ -60,8 +60,8 @@ TEST_CASE("every recipe has a test") {
 
 TEST_CASE("the recipes assume the README's configuration file") {
   const std::string line = "redis = " + value_in(recipe_config(), "redis = ");
-  CHECK(recipe_config() == "# /etc/redlock-run.conf\n" + line + "\nttl = auto\n");
-  CHECK(contains(readme_block("tee /etc/redlock-run.conf"), line + "\nttl = auto'"));
+  CHECK(recipe_config() == "# /etc/redlock-run.conf\n" + line + "\n");
+  CHECK(contains(readme_block("tee /etc/redlock-run.conf"), line + "'"));
 }
 
 TEST_CASE("the README's set-up keeps the server's data, and its check prints no warning") {
