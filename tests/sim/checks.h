@@ -91,6 +91,7 @@ class Checks {
   /// Replaces both if COMMAND is not executable.
   void on_exec_failure(const Host& host);
   void on_job_end(const Host& host, core::CommandStatus status);
+  void on_stop_deadline(const Host& host);
   void on_wakeup(const Host& host, std::uint64_t inputs, std::uint64_t effects);
   void on_request(const Host& host, std::size_t entry, const Message& message);
   void on_reply(const Host& host, const core::ServerReply& reply);
@@ -138,7 +139,7 @@ class Checks {
     TimePoint granted_at = TimePoint::never();
     /// When a server last refused to set this run's key because it had another run's key.
     TimePoint blocked_at = TimePoint::past();
-    /// Data loss left it without a quorum of keys before it could set the key on the other servers.
+    /// A fault left it without a quorum of keys before it could set the key on the other servers.
     bool lost_bare_quorum = false;
     bool saw_low_uptime = false;
     /// The other runs whose starts of its occurrence a server has reported.

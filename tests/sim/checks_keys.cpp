@@ -38,6 +38,17 @@ void Checks::on_data_loss(Server& server) {
   }
 }
 
+/// Other runs can block the remaining servers until a job on a bare quorum has to stop.
+void Checks::on_stop_deadline(const Host& host) {
+  RunState& state = state_of(host);
+  const auto granted =
+      std::ranges::count(state.servers, host.attempt(), &ServerState::acknowledged);
+  const bool is_bare = static_cast<std::size_t>(granted) <= core::quorum_of(world_.servers.size());
+  const bool is_blocked =
+      world_.schedule.now() < state.blocked_at + world_.plan.timing.renew_interval;
+  state.lost_bare_quorum |= is_bare && is_blocked && state.blocked_at > state.granted_at;
+}
+
 void Checks::erase_lost_key(std::size_t server, std::uint64_t run) {
   std::erase_if(lost_keys_[server], [run](const LostKey& lost_key) { return lost_key.run == run; });
 }

@@ -237,6 +237,7 @@ void Guard::perform(const core::StopEffects& effects) {
         break;  // simulated jobs have no background processes
       case core::StopEffect::report_stop_deadline:
         world_.record(host_.index, "guard reaches the stop deadline");
+        world_.checks.on_stop_deadline(host_);
         past_stop_deadline_ = true;
         host_.post(core::StopDeadlineReached{});
         break;

@@ -61,6 +61,9 @@ Command command_of(const Captured& c) {
     if (const auto m = match("too late after TIME", words, 0)) command.late_in = m->times[0];
     if (match("on error run", words, 0)) command.runs_unlocked = true;
     if (const auto m = match("fallback after TIME", words, 0)) command.fallback = m->times[0];
+    if (match("handling TERM", words, 0)) command.job.handles_signals = true;
+    if (const auto m = match("step of TIME", words, 0)) command.job.step = m->times[0];
+    if (match("unkillable", words, 0)) command.job.is_step_unkillable = true;
     if (match("failing", words, 0)) command.job.status = 1;
     if (match("not executable", words, 0)) command.job.executable = false;
     if (const auto m = match("ttl TIME", words, 0)) command.ttl = m->times[0];
@@ -178,6 +181,7 @@ const std::vector<Statement<void>> kActions = {
      [](World& w, const Captured& c) { host(w, c).guard.process.resume(); }},
     {"HOST's guard is killed", [](World& w, const Captured& c) { host(w, c).guard.kill(); }},
     {"HOST gets TERM", [](World& w, const Captured& c) { host(w, c).signal(SIGTERM); }},
+    {"HOST gets HUP", [](World& w, const Captured& c) { host(w, c).signal(SIGHUP); }},
     {"HOST is suspended", [](World& w, const Captured& c) { host(w, c).signal(SIGTSTP); }},
     {"the wall clock of HOST jumps by TIME",
      [](World& w, const Captured& c) { host(w, c).jump_wall_clock(c.times[0]); }},
@@ -243,6 +247,7 @@ const std::vector<Statement<bool>> kExpectations = {
     ends("HOST ends with misconfigured", core::Ending::misconfigured),
     ends("HOST ends with interrupted", core::Ending::interrupted),
     ends("HOST ends with max-run", core::Ending::max_run),
+    ends("HOST ends with survivors", core::Ending::survivors),
     ends("HOST ends with lost", core::Ending::lost),
     {"HOST ends by TIME", [](World& w, const Captured& c) { return host(w, c).ended <= point(c); }},
     {"HOST ends after TIME",

@@ -19,7 +19,9 @@ void StopChecks::on_signal(const Host& host, int number) {
 
   facts.got_term = true;
   facts.got_term_after_exit |= facts.has_exited;
-  facts.got_term_during_work |= !facts.has_exited || host.guard.step_alive();
+  // A paused guard has not reported the end of a step yet.
+  facts.got_term_during_work |=
+      !facts.has_exited || host.guard.step_alive() || host.guard.process.paused();
 }
 
 void StopChecks::on_signal_sent(const Host& host) {
