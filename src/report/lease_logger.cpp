@@ -150,9 +150,9 @@ void LeaseLogger::on_work_remains(const core::WorkRemains& work, const std::vect
         processes, format_duration(expires_within(config_.lock, granted_at_, os::boot_now())),
         unkillable_hint(pids)));
   } else if (work.is_awaited) {
-    log_.warning(
-        fmt::format("a signal has ended COMMAND, but processes that it started still run{}; {}",
-                    pids.empty() ? "" : ": " + processes, wait));
+    log_.warning(fmt::format(
+        "COMMAND has ended after a signal, but processes that it started still run{}; {}",
+        pids.empty() ? "" : ": " + processes, wait));
   } else {
     log_.error(fmt::format(
         "no longer waiting for the processes that COMMAND has started{}; they keep running without "

@@ -69,6 +69,7 @@ class Runtime {
   void add_client(ServerIndex server, const redis::Url& url);
   client::LeaseTimeouts client_timeouts() const;
   bool may_be_duplicate(ServerIndex server) const;
+  void restore_terminal();
   void process_events();
   void detect_clock_jump();
   void feed(const core::RunInput& input);

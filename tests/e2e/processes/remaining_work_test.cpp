@@ -81,7 +81,7 @@ void wait_for_listing(ShellSession& shell) {
 TEST_CASE("after HUP, the lock is kept until a step in another session has exited") {
   JobWithStep job;
   Run run = job.hang_up();
-  CHECK(contains(run.err(), "a signal has ended COMMAND"));
+  CHECK(contains(run.err(), "COMMAND has ended after a signal"));
   CHECK(contains(run.err(), "(probe); " + phrase::kHoldingUntilExit));
   run.signal(SIGHUP);
   CHECK_REFUSED(job.next_run());
@@ -112,6 +112,19 @@ TEST_CASE("on a terminal, the same applies after a hangup, kill %1 and Ctrl-C") 
     CHECK(wait_until([&job] { return only_records_left(job.server); }));
     CHECK_FALSE(job.was_signalled());
   }
+}
+
+TEST_CASE("Ctrl-C ends the wait, even if COMMAND has left the terminal in raw mode") {
+  JobWithStep job;
+  ShellSession shell(lock_prefix(job.server));
+  shell.enter("$L sh -c 'stty raw; . " + job.dir.file("job") + "'");
+  shell.wait_for([&job] { return job.has_started(); });
+  ::kill(shell.processes("redlock-run").at(0), SIGHUP);
+  shell.wait_for([&shell] { return shell.terminal().is_sane(); });
+
+  shell.type(kCtrlC);
+  shell.expect_prompt(128 + SIGHUP);
+  CHECK_FALSE(job.was_signalled());
 }
 
 TEST_CASE("TERM, --max-run, a lost lease and a dead guard end the wait, and signal nothing") {
