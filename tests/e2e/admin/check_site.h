@@ -185,9 +185,11 @@ class Site {
       return commands.back();
     }
 
-    for (const std::string& words : phrases_in(text, "use --ttl ", ";")) {
-      configure("ttl = " + words.substr(words.rfind(' ') + 1));
-      return words;
+    for (const char* const verb : {"use --ttl ", "add --ttl "}) {
+      for (const std::string& words : phrases_in(text, verb, ";")) {
+        configure("ttl = " + std::string(split_words(words).at(2)));
+        return words;
+      }
     }
     return text.ends_with(": renew it") ? renew(text) : "";
   }

@@ -371,7 +371,7 @@ void add_sentinel_minority(Site& site) {
 TEST_CASE("--check agrees with runs: Sentinel and replicas") {
   const std::vector<SetUp> set_ups{
       {"a failover that outlasts the lease", [](Site& site) { site.add_sentinels(1); }, 0, "",
-       "can stop a running job; use --ttl"},
+       "can stop a running job; add --ttl"},
       {"a replica without the user",
        [](Site& site) {
          SentinelGroup& group = site.add_sentinels(1);

@@ -102,9 +102,17 @@ TEST_CASE("on a terminal, the same applies after a hangup, kill %1 and Ctrl-C") 
     shell.wait_for([&job] { return job.has_started(); });
     wait_for_listing(shell);
 
+    // Let COMMAND die first. Otherwise the guard may treat the signal as a forwarded one.
+    const pid_t guard = shell.processes("redlock-guard").at(0);
+    const pid_t command = children_of(guard).at(0);
+    ::kill(guard, SIGSTOP);
+    REQUIRE(wait_until([guard] { return process_stat(guard).value().state == 'T'; }));
     if (stop == "hangup") shell.terminal().hang_up();
     if (stop == "kill %1") shell.enter(stop);
     if (stop == "Ctrl-C") shell.type(kCtrlC);
+    REQUIRE(wait_until([command] { return !is_running(command); }));
+    ::kill(guard, SIGCONT);
+
     REQUIRE(wait_until([&log] { return contains(read_file(log), phrase::kHoldingUntilExit); }));
     CHECK_REFUSED(job.next_run());
 
