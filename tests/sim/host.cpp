@@ -139,7 +139,9 @@ void Host::feed_first(bool (*matches)(const core::RunInput&)) {
 
   for (const core::RunInput& input : first) {
     // As in Runtime::feed_guard(), a signal that may have ended the job precedes its end.
-    if (is_any_of<core::CommandEnded, core::ProcessesEnded>(input)) {
+    const bool is_watching =
+        run_ && run_->supervision().state() == core::Supervision::State::watching;
+    if (is_any_of<core::CommandEnded, core::ProcessesEnded>(input) && !is_watching) {
       feed_first([](const core::RunInput& other) {
         return is_signal(other, SIGTERM) || is_signal(other, SIGHUP);
       });

@@ -40,6 +40,18 @@ expect b's job begins by 17s
 )");
 }
 
+TEST_CASE("TERM after the end of an awaited step is no stop, even for a paused runner") {
+  CHECK_SCENARIO(R"(
+nodes 1   ttl 30s   hosts 1
+0s     a runs a job of 1s, once for v1, ignoring TERM, step of 2s
+0.5s   a gets HUP
+2s     a's runner is paused
+4s     a gets TERM
+5s     a's runner resumes
+expect a ends with 0
+)");
+}
+
 TEST_CASE("TERM fails an attempt whose paused guard has not reported the end of its step") {
   CHECK_SCENARIO(R"(
 nodes 1   ttl 30s   hosts 1
