@@ -131,6 +131,8 @@ class Checks {
     /// The earliest expiry of another run's key in any reply, including those to the release and
     /// of the wait queue, on the host's clock; nullopt if none had such a key.
     std::optional<TimePoint> other_key_expires = {};
+    /// When its first release was sent, on the host's clock.
+    std::optional<TimePoint> released_at = {};
   };
   /// The current run of a host.
   struct RunState {
@@ -195,7 +197,7 @@ class Checks {
   void leave_contest(const Host& host, const core::Verdict& verdict);
   void check_missed_run(const Host& host);
   // checks_on_error.cpp
-  void record_attempt(const Host& host);
+  void record_attempt(const Host& host, const core::Request& request);
   void record_vote(const Host& host, const core::Request& request, const core::Outcome& outcome);
   Votes votes_of(const Host& host, std::size_t attempts_ago);
   bool may_mistake_lost_vote(const Host& host);

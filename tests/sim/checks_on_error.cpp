@@ -17,14 +17,21 @@ bool is_acquiring(const Host& host) {
 }  // namespace
 
 /// Called for each request.
-void Checks::record_attempt(const Host& host) {
+void Checks::record_attempt(const Host& host, const core::Request& request) {
   RunState& run = state_of(host);
   const auto [entry, is_new] = run.votes.try_emplace(host.attempt());
   Votes& votes = entry->second;
 
   // A backoff ends at the time of the fallback, and the attempt that follows it still counts.
   const Duration last_chance = host.command().fallback + world_.plan.max_runner_latency * 2;
-  if (is_new) votes.is_after_fallback = host.local() > run.began + last_chance;
+  if (is_new) {
+    const TimePoint previous_end = votes_of(host, 1).released_at.value_or(TimePoint::past());
+    votes.is_after_fallback = host.local() > run.began + last_chance ||
+                              previous_end >= run.began + host.command().fallback;
+  }
+  const bool ends_attempt =
+      request.kind == core::RequestKind::release && request.attempt == host.attempt();
+  if (ends_attempt && !votes.released_at) votes.released_at = host.local();
   if (!is_acquiring(host) && host.local() < run.began + host.command().wait)
     votes.ended_within_wait = true;
 }

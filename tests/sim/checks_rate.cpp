@@ -34,7 +34,7 @@ void Checks::on_request(const Host& host, std::size_t entry, const Message& mess
   const bool awaits_acquire =
       !known.pending.empty() && known.pending.front().request.kind == core::RequestKind::acquire;
   if (awaits_acquire) known.unanswered = known.pending.front().request.attempt;
-  record_attempt(host);
+  record_attempt(host, message.request);
   check_pending(host, known, message);
   const bool held = message.request.kind == core::RequestKind::renew ||
                     message.request.kind == core::RequestKind::heal;

@@ -172,6 +172,10 @@ TEST_CASE("a single seed passes without a job if its missed fallback is excused"
   check_seeds(failed_majority_plan_from_seed, 2777816245, 1);
 }
 
+TEST_CASE("an attempt is past the fallback if the one before it has ended just after that") {
+  check_seeds(failed_majority_plan_from_seed, 153036031, 1);
+}
+
 TEST_CASE("a long split vote is not a missed run if its winner cannot execute COMMAND") {
   check_seeds(failed_minority_plan_from_seed, 2621346065, 1);
 }
