@@ -156,6 +156,21 @@ expect a ends by 2s
 )");
 }
 
+TEST_CASE("the leaked key check allows a lost release of one slot after another has been won") {
+  CHECK_SCENARIO(R"(
+nodes 3   ttl 30s   hosts 2   slots 2
+0s     b is partitioned from node 1
+0s     b runs a job of 30s
+1s     a's requests reach nodes 2,3 50ms late
+1s     a runs a job of 15s
+1.03s  a is partitioned from node 1
+1.03s  a's connection to node 1 breaks
+10s    a reaches node 1 again
+expect a ends with 0
+expect a ends by 25s
+)");
+}
+
 TEST_CASE("the liveness check detects keys that never expire") {
   Plan plan = fault_free_plan(3);
   plan.fault_period = Duration::seconds(5);

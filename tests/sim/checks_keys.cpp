@@ -199,12 +199,19 @@ void Checks::check_confirmations(const Host& host, std::size_t server, TimePoint
 void Checks::check_leaked_keys(const Host& host) {
   const TimePoint since = world_.schedule.now() - Duration::seconds(1);
   if (host.runner.resumed_at() >= since) return;
-  world_.schedule.in(Duration::milliseconds(950), [this, &host, since, run = host.run_id()] {
+
+  const std::uint64_t run = host.run_id();
+  const bool has_won = state_of(host).granted;
+  const std::uint32_t last_slot = core::slot_of(host.attempt(), world_.plan.slots);
+  world_.schedule.in(Duration::milliseconds(950), [=, this, &host] {
     for (const auto& link : host.links) {
       for (std::uint32_t slot = 0; slot < world_.plan.slots; ++slot) {
         const Key* const key = world_.servers[link->server()]->key(slot);
         if (key == nullptr || key->run != run || key->finished || key->revived) continue;
         if (link->last_fault() >= since) continue;
+        // A holder sets its key on a server at once, and does not repeat a failed release of a slot
+        // that it has tried before.
+        if (has_won && slot != last_slot && link->last_fault() >= key->sent) continue;
         // The server has confirmed such a release, so the run cannot know of the key.
         if (link->was_released_before_set(*key)) continue;
         // A release that ends the wait for a distant replica needs a new connection, and the run
