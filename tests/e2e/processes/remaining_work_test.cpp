@@ -156,6 +156,25 @@ TEST_CASE("TERM, --max-run, a lost lease and a dead guard end the wait, and sign
   }
 }
 
+TEST_CASE("TERM after the awaited step has exited does not fail the attempt") {
+  JobWithStep job;
+  const std::string script = "trap 'exit 0' HUP; . " + job.dir.file("job");
+  Run run = job.start(redlock(job.server, {"--once-for", "v1", "job", "-c", script}));
+  const pid_t guard = run.guard();
+  run.signal(SIGHUP);
+  run.run_until([&run] { return contains(run.err(), phrase::kHoldingUntilExit); });
+
+  // The stopped runner finds the signal and the guard's last report at the same time.
+  run.signal(SIGSTOP);
+  REQUIRE(wait_until([&run] { return process_stat(run.pid()).value().state == 'T'; }));
+  job.finish();
+  REQUIRE(wait_until([guard] { return !is_running(guard); }));
+  run.signal(SIGTERM);
+  run.signal(SIGCONT);
+
+  CHECK_EXIT(run.wait(), exit_with(0));
+}
+
 TEST_CASE("a daemon does not keep the lock after HUP, even that of a nested run") {
   for (const bool is_nested : {false, true}) {
     CAPTURE(is_nested);
