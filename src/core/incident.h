@@ -1,5 +1,5 @@
-// Finds the incidents of a run that has given up, which must be reported although its own result is
-// routine (is_routine()). Also selects which of the runs that observe an incident reports it.
+// Finds the incidents that a run must report although its own result is routine (is_routine()).
+// Also selects which of the runs that observe an incident reports it.
 #pragma once
 
 #include <cstddef>
@@ -19,6 +19,9 @@ bool is_dropped(const Lease& lease, const Verdict& verdict);
 
 /// The last start of an occurrence that has used up --attempts, if that start has no result.
 std::optional<Start> unfinished_last_attempt(const Lease& lease, const Verdict& verdict);
+
+/// Whether COMMAND has failed in the last of --attempts, with a result that is_routine().
+bool has_failed_last_attempt(const Lease& lease, const Verdict& verdict);
 
 /// Each run that observes an incident offers itself as the `candidate` to the servers, which reply
 /// with the first run that has done so. `replies` has nullopt where a request was sent but has

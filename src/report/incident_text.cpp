@@ -58,6 +58,14 @@ std::string late_text(const config::OccurrenceConfig& occurrence, std::size_t st
   return skipped_text(occurrence, reason);
 }
 
+std::string failed_text(std::string_view id, int status) {
+  return fmt::format(
+      "{} has failed: COMMAND exited with status {}, and no attempt is left; -q reports this at "
+      "most "
+      "every 12 hours, so see --history for other failures",
+      occurrence_name(id), status);
+}
+
 std::string other_schedule_text(const config::OccurrenceConfig& occurrence,
                                 const core::Start& start) {
   const std::string reason = fmt::format(

@@ -1,5 +1,7 @@
 #include "run/report_once.h"
 
+#include <unistd.h>
+
 #include <algorithm>
 #include <list>
 #include <optional>
@@ -64,9 +66,11 @@ void report_once(const config::Config& config, const ProcessContext& context,
   filter_repeated_start(config.lock, incidents.all, client.get());
   if (incidents.all.empty()) return;
 
+  // A report on a terminal reaches no mailbox, so it must not suppress that of a later run.
+  const Seconds quiet_period = ::isatty(STDERR_FILENO) == 1 ? Seconds(0) : report::kQuietPeriod;
   std::vector<store::NoticeRequest> requests;
   for (const report::Incident& incident : incidents.all) {
-    const store::Reporter self{incident.notice.time + report::kQuietPeriod, incidents.run};
+    const store::Reporter self{incident.notice.time + quiet_period, incidents.run};
     requests.push_back({.key = config.lock.key,
                         .notice = incident.notice,
                         .once_per = incident.once_per,

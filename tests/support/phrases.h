@@ -54,6 +54,7 @@ inline const std::string kRemovedWithBreak = "removed with --break";
 
 // report/incident_text.cpp
 inline const std::string kDidNotStartWithin = "did not start within ";
+inline const std::string kHasFailed = "has failed: COMMAND exited with status ";
 inline const std::string kRepeatedStartSkipped = "repeated start skipped";
 inline const std::string kTakenByOtherWork = "the lock is taken by other work";
 inline const std::string kWasSkipped = "was skipped";

@@ -12,6 +12,7 @@
 #include "e2e/virtual_time.h"
 #include "support/document.h"
 #include "support/lock_run.h"
+#include "support/phrases.h"
 #include "support/process.h"
 #include "support/requirements.h"
 #include "support/sandbox.h"
@@ -137,6 +138,16 @@ std::string quoted_in(const std::string& page, const std::string& code) {
   return code;
 }
 
+/// Checks that `messages` are a run's report that the job `name` has failed, and then its alarm.
+void check_failure_and_alarm(const std::string& messages, const std::string& name) {
+  CAPTURE(messages);
+  const std::vector<std::string> lines = lines_of(messages);
+  REQUIRE(lines.size() == 2);
+  CHECK(lines[0].starts_with("redlock-run: " + name + ": occurrence "));
+  CHECK(contains(lines[0], phrase::kHasFailed));
+  CHECK(lines[1].starts_with(name + ": " + phrase::kOverdueBy));
+}
+
 TEST_CASE("conversion: one primary does the work across failovers, and none causes an alarm") {
   SKIP_UNLESS(is_privileged());
   SKIP_UNLESS(has_program("cron", "cron"));
@@ -180,7 +191,7 @@ TEST_CASE("conversion: a script that tests the host loses no run unnoticed after
   // A standby gets the run, as after a failover between the two tests.
   fleet.begin_night(9);
   fleet.run({"db2", "db1"}, without_host_test);
-  CHECK(fleet.alarms().starts_with("backup: overdue by"));
+  check_failure_and_alarm(fleet.alarms(), "backup");
   CHECK_SAFETY(fleet.sandbox.ran() == "8 db1\n");
 }
 
@@ -217,7 +228,7 @@ TEST_CASE("conversion: a standby with a broken test takes the run only if the te
   fleet.begin_night(8);
   fleet.run({"broken", "db1"}, replace_all(primary_line(), quoted_in(kConvertPage, "is-primary &&"),
                                            "! is-standby &&"));
-  CHECK(fleet.alarms().starts_with("backup: overdue by"));
+  check_failure_and_alarm(fleet.alarms(), "backup");
   CHECK_SAFETY(fleet.sandbox.ran() == "7 db1\n");
 }
 
@@ -258,7 +269,7 @@ TEST_CASE("conversion: a test for work inside -c causes no alarm when idle, but 
 
   fleet.begin_night(9);
   fleet.run({"broken", "web1"}, line);
-  CHECK(fleet.alarms().starts_with("orders: overdue by"));
+  check_failure_and_alarm(fleet.alarms(), "orders");
   CHECK_SAFETY(fleet.sandbox.ran() == "8 web1\n");
 }
 
@@ -281,7 +292,8 @@ TEST_CASE("conversion: a job for the month's last day stays failed until its rer
 
   run_nights({31, 32, 33}, "broken");
   const std::string reports = fleet.alarms();
-  CHECK_MESSAGE(reports.starts_with(first_report + "bill: overdue by"), reports);
+  REQUIRE(reports.starts_with(first_report));
+  check_failure_and_alarm(reports.substr(first_report.size()), "bill");
   CHECK(fleet.sandbox.ran() == "");
 
   fleet.write_job("bill");
@@ -393,7 +405,7 @@ TEST_CASE("conversion: if SHELL always exits with 0, only -- sh -c records the j
   fleet.begin_night(8);
   fleet.run({"web1"}, replace_all(lines, "backup -c", replace_all(advice, "NAME", "backup")));
   const std::string alarms = fleet.alarms();
-  CHECK(alarms.starts_with("backup: overdue by"));
+  check_failure_and_alarm(alarms, "backup");
   CHECK_MESSAGE(contains(alarms, "exit status 3"), alarms);
   CHECK_SAFETY(fleet.sandbox.ran() == "7 web1\n8 web1\n");
 }

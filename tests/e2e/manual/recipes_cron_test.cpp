@@ -44,6 +44,16 @@ std::string recipe_crontab(const std::string& heading, const std::string& text) 
   return with_path(recipe(heading, text));
 }
 
+/// Checks that there is one mail, which reports only that the job `name` has failed.
+void check_mailed_failure(const Sandbox& sandbox, const std::string& name) {
+  const std::string mail = sandbox.mail();
+  CAPTURE(mail);
+  const std::string body = mail.substr(mail.find("\n\n") + 2);
+  CHECK(body.starts_with("redlock-run: " + name + ": occurrence "));
+  CHECK(contains(body, phrase::kHasFailed));
+  CHECK(lines_of(body).size() == 1);
+}
+
 TEST_CASE("the introductory crontab runs once each night, and the other host leaves its output") {
   SKIP_UNLESS(is_privileged());
   SKIP_UNLESS(has_program("cron", "cron"));
@@ -152,7 +162,7 @@ TEST_CASE("converted lines keep their quotes, % and input, and record a failure 
   }
   CHECK(
       contains(sandbox.shell("redlock-run --history dump --json").run().out, "\"exit_status\":3"));
-  CHECK(sandbox.mail() == "");
+  check_mailed_failure(sandbox, "dump");
 }
 
 TEST_CASE("a private dump stays private when it is replaced") {
@@ -351,7 +361,7 @@ TEST_CASE("crontab with retries: a failing job is attempted on three of four wai
   sandbox.write("/srv/go", "");
   for (Run& cron : hosts) wait_for_jobs(sandbox, cron, 0);
   CHECK(sandbox.ran() == "failed\nfailed\nfailed\n");
-  CHECK(sandbox.mail() == "");
+  check_mailed_failure(sandbox, "backup");
 }
 
 TEST_CASE("polling crontab: later runs are silent, except for one mail if the job was missed") {

@@ -1,6 +1,5 @@
-// Runs the cron lines of jobs and checks in virtual time, and collects their mails, for the tests
-// of
-// --remind. A mail is any output of a cron line.
+// Runs the cron lines of jobs and checks in virtual time, and collects their mails. A mail is any
+// output of a cron line.
 #pragma once
 
 #include <doctest/doctest.h>
@@ -41,12 +40,15 @@ inline VirtualTime time_of(Quorum& quorum) {
   return {quorum.arguments(), servers};
 }
 
+/// Runs a job, which may print nothing but the report of its failure.
 inline void cron(const VirtualTime& time, const std::string& name, const std::string& schedule,
                  int status = 0) {
   const ProcessResult result =
       time.run({"-q", "--schedule", schedule, name, status == 0 ? "true" : "false"});
   CHECK_EXIT(result, exit_with(status));
-  CHECK(result.out + result.err == "");
+  const Mails lines = lines_of(result.out + result.err);
+  const bool is_report = status != 0 && lines.size() == 1 && contains(lines[0], phrase::kHasFailed);
+  CHECK_MESSAGE((lines.empty() || is_report), result.out, result.err);
 }
 
 /// Returns once the job is running `script`, which by default succeeds when `input.writer` is

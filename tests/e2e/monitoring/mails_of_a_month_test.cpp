@@ -50,7 +50,7 @@ constexpr Time kTolerance = 15;
 
 /// How much of the month is simulated.
 struct Size {
-  /// How many of the 24 ordinary jobs are daily. The others are weekly.
+  /// How many of the 23 ordinary jobs are daily. The others are weekly.
   int daily_jobs = 0;
   int hosts_per_occurrence = 0;
   /// For this long after each change, both hosts run every check.
@@ -72,6 +72,9 @@ constexpr Time kFailure = at(3, 4, 20);
 constexpr Time kRestart = at(7, 9, 57);
 /// The second server is dead, and is then replaced by an empty one.
 constexpr Period kOutage{at(17, 6, 57), at(27, 11, 57)};
+
+/// Every run of the job "export" fails in this period. Its hosts retry once.
+constexpr Period kBroken{at(10, 1, 25), at(13, 1, 25)};
 
 constexpr Time kSyncInterval = 4 * kHour;
 
@@ -105,6 +108,7 @@ std::vector<Job> make_jobs() {
   std::vector<Job> jobs{
       {"sync", "10 2-22/4 * * *", at(0, 2, 10), kSyncInterval},
       {"invoices", "20 4 10 * *", kFailure, kJanuary},
+      {"export", "25 1-23/2 * * *", at(0, 1, 25), 2 * kHour},
       // The freezes skip these two.
       {"payroll", "5 14 16 * *", at(9, 14, 5), kJanuary},
       {"digest", "20 14 * * *", at(0, 14, 20), kDay},
@@ -112,7 +116,7 @@ std::vector<Job> make_jobs() {
       {"audit", "5 10 14 * *", at(7, 10, 5), kJanuary},
       {"archive", "40 1 1 * *", at(25, 1, 40), kJanuary},
   };
-  for (Time hour = 0; hour < 24; ++hour) {
+  for (Time hour = 0; hour < 23; ++hour) {
     const std::string name = fmt::format("job{}", hour);
     const Time day = hour % 6;
     if (hour < size().daily_jobs) {
@@ -139,6 +143,11 @@ std::vector<Problem> make_problems(const std::string& dead_server) {
   std::vector<Problem> problems{
       {Reporter::check, phrase::kNoEarlierState, {kMonth.begin, kMonth.begin + 1}},
       {Reporter::check, "invoices: " + phrase::kOverdueBy, {kFailure + kTolerance, kMonth.end}},
+      {Reporter::runs,
+       "invoices: occurrence '2030-01-10T04:20' " + phrase::kHasFailed,
+       {kFailure, kFailure + 1}},
+      {Reporter::check, "export: " + phrase::kOverdueBy, {kBroken.begin + kTolerance, kBroken.end}},
+      {Reporter::runs, phrase::kHasFailed + "3", kBroken},
       {Reporter::check, dead_server, kOutage},
   };
   for (const Overrun& overrun : kOverruns) {
@@ -217,6 +226,9 @@ class Fleet {
       time().host = fmt::format("web{}", (occurrences_ + i) % kHosts + 1);
       if (overruns && i == 0) {
         start_long_run(job, overrun->duration);
+      } else if (job.name == "export") {
+        // Outside of kBroken, only the first attempt fails, which must cause no mail.
+        start(job, i == 0 || kBroken.contains(now_) ? "exit 3" : "true");
       } else {
         start(job, now_ == kFailure ? "false" : "true");
       }
@@ -226,7 +238,8 @@ class Fleet {
   void start(const Job& job, const std::string& command) {
     ++runs_;
     receive(Reporter::runs,
-            time().run({"-q", "--schedule", job.schedule, job.name, "--", command}));
+            time().run({"-q", "--schedule", job.schedule, "--attempts",
+                        job.name == "export" ? "2" : "1", job.name, "-c", command}));
   }
 
   /// The command runs until its input is closed. The TTL is long enough to need no renewal.
