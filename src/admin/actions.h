@@ -18,9 +18,6 @@ int break_lock(const config::Config& config, client::BatchClient& client, Log& l
 /// slot; 1 if no job matches the glob.
 int change_pause(const config::Config& config, client::BatchClient& client, Log& log);
 
-/// --history with --remind: like inspect::show_history(), but stores which problems were printed.
-int check_and_remind(const config::Config& config, client::BatchClient& client, Log& log);
-
 /// --forget: prompts unless --yes was given, and deletes all data except the fencing counter. It
 /// requires every server. 0 if nothing is left; 75 if the job is running, runs are waiting or the
 /// user declined; 64 without a terminal for the prompt.

@@ -167,6 +167,8 @@ struct InspectConfig {
   Duration pause;
   /// --break and --forget do not prompt for confirmation.
   bool assume_yes = false;
+
+  bool is_monitor() const { return within || overdue; }
 };
 
 /// Where the settings come from, for --check.

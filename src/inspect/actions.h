@@ -5,7 +5,6 @@
 #include "base/log.h"
 #include "client/batch_client.h"
 #include "config/config.h"
-#include "inspect/alert.h"
 
 namespace redlock::inspect {
 
@@ -15,10 +14,8 @@ int show_status(const config::Config& config, client::BatchClient& client, Log& 
 /// --list: prints the held or paused locks. Returns 0 if the list is complete, even if empty.
 int list_locks(const config::Config& config, client::BatchClient& client, Log& log);
 
-/// --history: the runs of one job, or the last run of each job that matches the glob. With
-/// --within or --overdue, the status is that of monitoring_check.h. 71 if --metrics-file cannot be
-/// written. `reminder` is for --remind.
-int show_history(const config::Config& config, client::BatchClient& client, Log& log,
-                 const Reminder& reminder = {});
+/// --history: the runs of one job, or the state of each job that matches the glob. Returns 71 if
+/// --metrics-file cannot be written.
+int show_history(const config::Config& config, client::BatchClient& client, Log& log);
 
 }  // namespace redlock::inspect

@@ -91,7 +91,19 @@ HistoryMetrics::HistoryMetrics(const config::Config& config) : config_(config) {
   if (glob != "*") glob_label_ = report::metric_label("glob", glob);
 }
 
-void HistoryMetrics::add(const job::Job& job) {
+bool HistoryMetrics::add(const job::Job& job) {
+  if (config_.inspect.metrics_file.empty()) return true;
+
+  if (job.has_history_data()) add_job(job);
+  if (job.is_schedule_unknown && record_problems_.empty()) record_problems_ = job.record_problems;
+  return !job.is_schedule_unknown && !job.is_pause_unknown;
+}
+
+void HistoryMetrics::add_problems(job::Problems& problems) const {
+  problems.insert(problems.end(), record_problems_.begin(), record_problems_.end());
+}
+
+void HistoryMetrics::add_job(const job::Job& job) {
   const std::string label = report::metric_label("name", job.name);
   if (job.last_success() || is_success_expected(job))
     add_series(kSuccessMetric, label, to_unix(job.last_success().value_or(kEpoch)));
@@ -104,13 +116,14 @@ void HistoryMetrics::add(const job::Job& job) {
   add_series(kPausedMetric, label, job.pause ? 1 : 0);
 }
 
-int HistoryMetrics::finish(const job::Problems& problems, bool is_complete, Log& log) {
-  add_servers(problems);
+int HistoryMetrics::write(const job::ListingResult& listing, Log& log) {
+  if (config_.inspect.metrics_file.empty()) return 0;
+  add_servers(listing.problems);
 
   const WallTime now = os::wall_now();
   const std::optional<Error> error = report::replace_file(
       config_.inspect.metrics_file, report::WriteMode::shared,
-      [&](const std::string& before) { return text(before, now, is_complete); });
+      [&](const std::string& before) { return text(before, now, listing.is_complete); });
   if (error) log.error(error->message);
   return error ? config::kExitOsError : 0;
 }

@@ -8,11 +8,13 @@
 #include "base/log.h"
 #include "base/wall_time.h"
 #include "config/config.h"
+#include "job/find_jobs.h"
 #include "job/job.h"
 #include "job/problem.h"
 
 namespace redlock::inspect {
 
+/// Does nothing without --metrics-file.
 class HistoryMetrics {
  public:
   /// If `config` selects a NAME or GLOB, every series has it as the label `glob`. Several exports
@@ -20,15 +22,20 @@ class HistoryMetrics {
   /// `config` must outlive this object.
   explicit HistoryMetrics(const config::Config& config);
 
-  void add(const job::Job& job);
-  /// Updates the file after a listing that had these `problems`; call it only once. Returns 0, or
-  /// logs why the file could not be written and returns the exit status.
-  int finish(const job::Problems& problems, bool is_complete, Log& log);
+  /// Returns false if the schedule or the pause of `job` is unknown, which makes the export
+  /// incomplete. The job would otherwise lose its due time, and silently drop out of the alert.
+  bool add(const job::Job& job);
+  /// Appends the unreadable records that have made the export incomplete to those of the listing.
+  void add_problems(job::Problems& problems) const;
+  /// Updates the file after `listing`; call it only once. Returns 0, or logs why the file could not
+  /// be written and returns the exit status.
+  int write(const job::ListingResult& listing, Log& log);
 
  private:
   /// The lines of each metric, by its name.
   using Series = std::map<std::string_view, std::string>;
 
+  void add_job(const job::Job& job);
   /// Adds each server as up or down, by the `problems` of the listing. Required before text().
   void add_servers(const job::Problems& problems);
   template <class Number>
@@ -44,6 +51,8 @@ class HistoryMetrics {
   /// The label `glob="..."` that is added to each series; empty if all jobs are exported.
   std::string glob_label_;
   Series series_;
+  /// The unreadable records of the first job whose schedule is unknown.
+  job::Problems record_problems_;
 };
 
 }  // namespace redlock::inspect

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cstdint>
 #include <optional>
 #include <utility>
 
@@ -73,7 +74,7 @@ void Overview::add(const job::Job& job) {
   rows_.push_back({state, std::move(cells)});
 }
 
-std::string Overview::text(std::size_t columns, bool is_coloured) const {
+std::string Overview::text(std::optional<std::size_t> columns, bool is_coloured) const {
   if (rows_.empty()) return "";
 
   const Row headings{job::JobState::ok, {"NAME", "STATE", "LAST RUN", "TOOK", "NEXT", "HOST"}};
@@ -87,7 +88,8 @@ std::string Overview::text(std::size_t columns, bool is_coloured) const {
 
   std::size_t fixed = kGap * (kColumnCount - 1);
   for (std::size_t i = kState; i < kHost; ++i) fixed += widths.at(i);
-  const std::size_t room = std::max(columns, fixed + kMinNameWidth + kMinHostWidth) - fixed;
+  const std::size_t limit = columns.value_or(SIZE_MAX);
+  const std::size_t room = std::max(limit, fixed + kMinNameWidth + kMinHostWidth) - fixed;
   const std::size_t max_name = room - std::min(widths[kHost], kMinHostWidth);
   widths[kName] = kMinNameWidth;
   for (const Row& row : rows_) {

@@ -1,7 +1,8 @@
-// The table of all jobs that --history prints on a terminal.
+// The table of all jobs that --history prints.
 #pragma once
 
 #include <cstddef>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -12,10 +13,10 @@ namespace redlock::inspect {
 class Overview {
  public:
   void add(const job::Job& job);
-  /// The table for a terminal with this many columns; empty if no job was added. Host names are
+  /// The table; empty if no job was added. For a terminal with this many `columns`, host names are
   /// shortened to fit. A NAME is not, because commands need it: if it is too long for its column,
-  /// it gets a line of its own.
-  std::string text(std::size_t columns, bool is_coloured) const;
+  /// it gets a line of its own. Without `columns`, each job has one complete line.
+  std::string text(std::optional<std::size_t> columns, bool is_coloured) const;
 
  private:
   struct Row {

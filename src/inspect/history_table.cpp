@@ -8,8 +8,8 @@
 #include "base/duration.h"
 #include "base/printable.h"
 #include "inspect/job_text.h"
+#include "inspect/output.h"
 #include "inspect/schedule_text.h"
-#include "job/job_state.h"
 #include "report/format.h"
 #include "report/holder_text.h"
 #include "report/occurrence_text.h"
@@ -30,24 +30,6 @@ Row cells_of(const job::Run& run) {
 Row cells_of(const store::Notice& notice) {
   return {report::local_time(notice.time), printable(notice.host), "-",
           report::printable_occurrence(notice.subject), "skipped: " + skip_reason_text(notice)};
-}
-
-/// The table row of a job in a listing: its name and last run, and any pause or overdue time.
-Row cells_of(const job::Job& job) {
-  const job::RunHistory& history = job.history;
-  Row row{"-", "-", "-", "", history.is_complete ? "no runs recorded" : "unknown"};
-  if (job.last_run() != nullptr) row = cells_of(*job.last_run());
-
-  if (!history.is_complete) row.back() += " (incomplete)";
-  if (job.pause) row.back() += "; " + report::pause_text(*job.pause);
-  const job::Answer overdue = job::is_overdue(job, job::kDefaultTolerance);
-  if (overdue == job::Answer::yes) row.back() += "; " + overdue_text(job);
-  if (overdue == job::Answer::unknown && job.schedule && history.is_complete)
-    row.back() += "; due time unknown";
-
-  row.insert(row.begin(), printable(job.name));
-  row.shrink_to_fit();
-  return row;
 }
 
 }  // namespace
@@ -74,10 +56,6 @@ std::string runs_text(const job::Job& job) {
     text += line + '\n';
   if (job.pause) text += report::pause_text(*job.pause) + '\n';
   return text;
-}
-
-void JobTable::add(const job::Job& job) {
-  table_.add(cells_of(job));
 }
 
 }  // namespace redlock::inspect

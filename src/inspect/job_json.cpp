@@ -179,7 +179,7 @@ void add_missed_times(JsonObject& object, const job::Job& job, Duration toleranc
   if (!paused.empty()) object.json("skipped_by_pause", json_array(paused, gap_json));
 }
 
-JsonObject history_json(const job::Job& job, Duration tolerance, bool is_complete) {
+std::string history_json(const config::Config& config, const job::Job& job, bool may_miss_jobs) {
   const job::RunHistory& history = job.history;
   JsonObject object = job_json(job.name, job.key);
   object.json("last_success", time_json(job.last_success()));
@@ -187,10 +187,12 @@ JsonObject history_json(const job::Job& job, Duration tolerance, bool is_complet
   if (!history.skipped.empty()) object.json("skipped", json_array(history.skipped, notice_json));
   if (job.record_problem) object.text("occurrence_problem", job.record_problem->text());
 
+  const Duration tolerance = config.inspect.overdue.value_or(job::kDefaultTolerance);
   add_pause(object, job);
   add_job_state(object, job, tolerance);
-  if (!is_complete) object.flag("incomplete", true);
-  return object;
+  if (!history.is_complete || may_miss_jobs) object.flag("incomplete", true);
+  if (!config.lock.name.get().empty()) add_missed_times(object, job, tolerance);
+  return object.done();
 }
 
 }  // namespace redlock::inspect

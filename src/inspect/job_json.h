@@ -3,6 +3,7 @@
 #pragma once
 
 #include "base/json.h"
+#include "config/config.h"
 #include "job/job.h"
 
 namespace redlock::inspect {
@@ -22,7 +23,7 @@ void add_job_state(JsonObject& object, const job::Job& job, Duration tolerance);
 /// Adds `missed` if there are missed times. Finding them is too slow for a listing.
 void add_missed_times(JsonObject& object, const job::Job& job, Duration tolerance);
 
-/// The object of --history. `is_complete` is false if runs or, in a listing, jobs may be missing.
-JsonObject history_json(const job::Job& job, Duration tolerance, bool is_complete);
+/// The object of --history with the options in `config`. `may_miss_jobs` is that of job::OnJob.
+std::string history_json(const config::Config& config, const job::Job& job, bool may_miss_jobs);
 
 }  // namespace redlock::inspect

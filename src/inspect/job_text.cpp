@@ -229,10 +229,14 @@ std::string occurrence_text(const job::OccurrenceStatus& occurrence) {
   return occurrence.starts.empty() ? text : text + "; " + attempt_text(occurrence);
 }
 
+std::string record_problem_text(const job::Job& job) {
+  if (!job.record_problem || job.record_problem->is_denial()) return "";
+  return fmt::format("the occurrences of '{}' are unknown on {}", printable(job.name),
+                     job.record_problem->text());
+}
+
 void warn_about_record(const job::Job& job, Log& log) {
-  if (!job.record_problem || job.record_problem->is_denial()) return;
-  log.warning(fmt::format("the occurrences of '{}' are unknown on {}", printable(job.name),
-                          job.record_problem->text()));
+  if (const std::string text = record_problem_text(job); !text.empty()) log.warning(text);
 }
 
 }  // namespace redlock::inspect

@@ -33,7 +33,9 @@ std::string skip_reason_text(const store::Notice& notice);
 
 /// Returns a text like `occurrence 'v2': done; attempt 1 started on web-07 at ... and succeeded`.
 std::string occurrence_text(const job::OccurrenceStatus& occurrence);
-/// Logs a warning if an occurrence record is unreadable, unless the ACL is the cause.
+/// Says that an occurrence record is unreadable; empty if none is, or if the ACL is the cause.
+std::string record_problem_text(const job::Job& job);
+/// Logs record_problem_text() as a warning.
 void warn_about_record(const job::Job& job, Log& log);
 
 }  // namespace redlock::inspect

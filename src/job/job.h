@@ -256,6 +256,8 @@ struct Job {
   std::vector<const Lock*> all_locks() const;
   /// Whether to show `one` as "paused" instead of "free".
   bool is_only_paused(const Lock& one) const { return pause && one.state == Lock::State::free; }
+  /// Whether --history has anything to show.
+  bool has_history_data() const { return last_run() != nullptr || schedule || pause; }
   bool has_slots_option() const { return locks.size() > 1; }
   std::size_t server_count() const { return lock().servers.size(); }
   /// Whether a quorum of the servers could be read without any of the `problems`.

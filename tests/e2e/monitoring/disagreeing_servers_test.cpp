@@ -69,7 +69,8 @@ TEST_CASE("the age and the position of a running job do not depend on its host's
     const Json runs = Json::parse(job.manage({"--history", "--json"}).out)["runs"];
     CHECK(runs.at(0)["outcome"] == "running");
     const std::string listing = redlock(quorum, {"--history"}).run().out;
-    CHECK(contains(listing, "running\n"));
+    CHECK(contains(listing, "\njob   running  "));
+    CHECK_MESSAGE(!contains(listing, "d ago"), listing);
     for (const std::string& text : {listing, job.manage({"--status"}).out})
       CHECK_MESSAGE(!contains(text, "2d00h"), text);
   }

@@ -275,7 +275,7 @@ TEST_CASE("--history lists the last run of every job, or of the jobs that match 
   CHECK(all.out.starts_with("NAME "));
   CHECK(contains(all.out, "\na\\x1b[2J\"b "));
   CHECK(contains(all.out, "\n{tag}dump "));
-  CHECK(contains(all.out, "  running\n"));
+  CHECK(contains(all.out, "  running  "));
   CHECK(std::count(all.out.begin(), all.out.end(), '\n') == 5);
   CHECK(history(quorum, "*dump").size() == 2);
   // A job whose name resembles a slot of another job is listed separately.

@@ -96,7 +96,7 @@ TEST_CASE("--history shows the occurrence of each run, and no skips") {
     CHECK(ids == StringList{"v2", "v1", "none"});
   }
   CHECK(client.run({"--history", "job"}).out.ends_with("  -           ok\n"));
-  CHECK(client.run({"--history"}).out.ends_with("  v2          ok\n"));
+  CHECK(contains(client.run({"--history", "job"}).out, "  v2          ok\n"));
 
   // The history measures time by its expiry, so this makes the runs two hours old.
   server.command({"PEXPIRE", kJobHistory, std::to_string(server.pttl(kJobHistory) - 7'200'000)});
@@ -114,7 +114,9 @@ TEST_CASE("inspection escapes occurrence IDs") {
                                  StringList{"--history"}, StringList{"--list"}}) {
     const int status = args[0] == "--status" ? 75 : 0;
     const std::string text = client.run(args, status).out;
-    CHECK_MESSAGE(contains(text, R"({}%09"\x09\x0a\x1b[2J\xff)"), text);
+    // The overview has no column for the ID.
+    if (args != StringList{"--history"})
+      CHECK_MESSAGE(contains(text, R"({}%09"\x09\x0a\x1b[2J\xff)"), text);
     CHECK(contains(client.json(args, status).dump(), Json(valid_utf8 + "\\xff").dump()));
   }
 }

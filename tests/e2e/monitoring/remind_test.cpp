@@ -322,7 +322,7 @@ TEST_CASE("the check says once that the server has been replaced by an empty one
   server.kill9();
   VirtualTime::restart_empty(server);
   check_one_mail(mails_at(time, 2 * kHour, 1),
-                 {kNoState + "0 jobs", "no runs with --schedule recorded"});
+                 {"no runs with --schedule recorded", kNoState + "0 jobs"});
   CHECK(mails_at(time, 3 * kHour, 1) == Mails{});
   time.advance_to(kDay);
   cron(time, "daily", kDaily);

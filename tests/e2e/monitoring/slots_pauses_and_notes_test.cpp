@@ -73,7 +73,7 @@ void check_pause_without_runs(const Client& client) {
   CHECK(client.json({"--status", "idle", "--slots", "2"}, 75)["pause"]["note"] == "new disk");
   client.expect({"--status", "idle"}, 75, "idle: " + phrase::kPausedBy);
   for (const Args& args : {Args{"--list"}, Args{"--history"}, Args{"--history", "idle"}}) {
-    client.expect(args, 0, "new disk\n");
+    client.expect(args, 0, args == Args{"--history"} ? "\nidle  paused " : "new disk\n");
     CHECK(contains(client.json(args).dump(), R"("note":"new disk")"));
   }
   CHECK(client.json({"--list"})[0].at("holder").is_null());
@@ -190,7 +190,7 @@ TEST_CASE("an invalid history, counter or queue makes the result incomplete") {
   for (const char* text : {"", "garbage\n", "1 1 1 1\ngarbage\n"}) {
     server.set(kJobHistory, text);
     client.expect({"--history", "--within", "1h"}, 69, "good: succeeded");
-    client.expect({"--history"}, 69, "unknown (incomplete)");
+    client.expect({"--history"}, 69, "\njob   unknown  ");
     CHECK(client.json({"--history"}, 69)[1]["incomplete"] == true);
   }
   for (const std::string& key : {kJobHistory, kJobFence, std::string("{lock:job}:waiters")}) {

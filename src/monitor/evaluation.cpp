@@ -1,10 +1,11 @@
-#include "inspect/monitoring_check.h"
+#include "monitor/evaluation.h"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <chrono>
 #include <initializer_list>
+#include <utility>
 
 #include "base/duration.h"
 #include "base/printable.h"
@@ -18,7 +19,7 @@
 #include "report/holder_text.h"
 #include "store/history.h"
 
-namespace redlock::inspect {
+namespace redlock::monitor {
 namespace {
 
 constexpr int kExitCheckFailed = 1;
@@ -66,25 +67,36 @@ ProblemId identify_problem(const job::Job& job, WallTime since, WallTime deadlin
 
 }  // namespace
 
-bool MonitoringCheck::applies_to(const job::Job& job) const {
+bool Evaluation::applies_to(const job::Job& job) const {
   if (!job.history.is_complete) return true;
   if (config_.inspect.within) return !job.history.runs.empty();
   return job.schedule || job.is_schedule_unknown;
 }
 
-void MonitoringCheck::add(const job::Job& job) {
-  if (applies_to(job)) ++job_count_;
-  // An unreadable job gets no line, because a server error must not look like a missed run.
-  if (!job.history.is_complete) return;
+bool Evaluation::add(const job::Job& job) {
+  add_reminders(job);
+  if (applies_to(job)) {
+    ++job_count_;
+  } else if (config_.lock.name.get().empty()) {
+    return false;
+  }
 
+  // With --overdue, the job's own line reports an unknown schedule.
+  const std::string warning = inspect::record_problem_text(job);
+  if (!warning.empty() && (config_.inspect.within || !job.is_schedule_unknown))
+    alerts_.push_back({warning});
+
+  // An unreadable job gets no line, because a server error must not look like a missed run.
+  if (!job.history.is_complete) return true;
   if (config_.inspect.within) {
     add_within(job);
   } else {
     add_overdue(job);
   }
+  return true;
 }
 
-void MonitoringCheck::add_within(const job::Job& job) {
+void Evaluation::add_within(const job::Job& job) {
   const Duration within = *config_.inspect.within;
   const std::string pause = job.pause ? report::pause_text(*job.pause) : "";
 
@@ -103,13 +115,14 @@ void MonitoringCheck::add_within(const job::Job& job) {
   }
 
   const int code = succeeded == job::Answer::no ? kExitCheckFailed : config::kExitUnavailable;
-  const std::string text = with_semicolons(
-      {no_success_text(job.history, within), running_text(job), last_run_text(job), pause});
+  const std::string text =
+      with_semicolons({no_success_text(job.history, within), inspect::running_text(job),
+                       inspect::last_run_text(job), pause});
   const WallTime success = job.last_success().value_or(kEpoch);
   add_line(job, code, text, identify_problem(job, success, success + whole_seconds(within)));
 }
 
-void MonitoringCheck::add_overdue(const job::Job& job) {
+void Evaluation::add_overdue(const job::Job& job) {
   if (job.is_schedule_unknown) {
     job::Problems problems = job.record_problems;
     problems.insert(problems.end(), job.problems.begin(), job.problems.end());
@@ -126,8 +139,9 @@ void MonitoringCheck::add_overdue(const job::Job& job) {
   const job::Answer overdue = job::is_overdue(job, *config_.inspect.overdue);
   if (overdue == job::Answer::unknown) {
     const bool is_local = !job.is_pause_unknown && !job.schedule->problem.empty();
-    return add_line(job, is_local ? config::kExitConfig : config::kExitUnavailable,
-                    with_semicolons({"unknown: " + undecided_text(job), last_run_text(job)}));
+    return add_line(
+        job, is_local ? config::kExitConfig : config::kExitUnavailable,
+        with_semicolons({"unknown: " + inspect::undecided_text(job), inspect::last_run_text(job)}));
   }
 
   const bool is_exact = job.schedule->due == job.schedule->latest_due;
@@ -136,21 +150,22 @@ void MonitoringCheck::add_overdue(const job::Job& job) {
   const std::string pause = job.pause ? report::pause_text(*job.pause) : "";
   if (overdue == job::Answer::no) {
     return add_line(job, 0,
-                    with_semicolons({"not overdue", job.pause ? pause : due, running_text(job),
-                                     alternation_text(job)}));
+                    with_semicolons({"not overdue", job.pause ? pause : due,
+                                     inspect::running_text(job), inspect::alternation_text(job)}));
   }
 
   // A failure after a success is a new problem, even if it makes the same time due again.
   const WallTime since = std::max(job.schedule->due, job.last_success().value_or(kEpoch));
-  const std::string text = with_semicolons({overdue_text(job), due, running_text(job),
-                                            last_run_text(job), pause, alternation_text(job)});
+  const std::string text =
+      with_semicolons({inspect::overdue_text(job), due, inspect::running_text(job),
+                       inspect::last_run_text(job), pause, inspect::alternation_text(job)});
   add_line(job, kExitCheckFailed, text, identify_problem(job, since, job.schedule->due));
 }
 
-void MonitoringCheck::add_line(const job::Job& job, int code, const std::string& text,
-                               const ProblemId& problem) {
+void Evaluation::add_line(const job::Job& job, int code, const std::string& text,
+                          const ProblemId& problem) {
   if (code_ == 0 || code == kExitCheckFailed) code_ = code;
-  if (config_.output.json || (code == 0 && config_.output.log_level == LogLevel::error)) return;
+  if (config_.output.json) return;
 
   // A long run, or a problem without a known start, gets another topic, so that no earlier failure
   // suppresses it. The topics must not change, because they are stored in the notices.
@@ -163,7 +178,7 @@ void MonitoringCheck::add_line(const job::Job& job, int code, const std::string&
                      .is_result = true});
 }
 
-void MonitoringCheck::add_reminders(const job::Job& job) {
+void Evaluation::add_reminders(const job::Job& job) {
   if (!config_.inspect.remind) return;
 
   const std::string label = config_.lock.name.get().empty() ? printable(job.name) + ": " : "";
@@ -177,24 +192,15 @@ void MonitoringCheck::add_reminders(const job::Job& job) {
 
   // Alerts about a second schedule only while it is in use, that is, until it misses a time.
   if (job.schedule && job.schedule->alternative && job.schedule->alternative->next_due > job.now)
-    alerts_.push_back({label + alternation_text(job), "schedules", job.key});
+    alerts_.push_back({label + inspect::alternation_text(job), "schedules", job.key});
 }
 
-/// Adds the alerts that concern no single job: failed servers, a first check, or no jobs at all.
-void MonitoringCheck::add_summary(const job::Problems& problems, Log& log) {
+/// Adds the alerts that concern no single job: failed servers, or no jobs at all.
+void Evaluation::add_summary(const job::Problems& problems) {
   for (const job::Problem& problem : problems) {
-    if (!config_.inspect.remind) {
-      log.warning(problem.text());
-      continue;
-    }
-    alerts_.push_back(server_alert(config_.servers.urls[problem.server_index], problem.text()));
-  }
-
-  if (config_.inspect.remind) {
-    alerts_.push_back({fmt::format("this check has no earlier state, because it is new or the "
-                                   "servers have lost their data; it covers {} job{}",
-                                   job_count_, job_count_ == 1 ? "" : "s"),
-                       kFirstCheck});
+    const redis::Url& url = config_.servers.urls[problem.server_index];
+    alerts_.push_back(config_.inspect.remind ? server_alert(url, problem.text())
+                                             : Alert{problem.text()});
   }
 
   if (job_count_ > 0 || !config_.lock.name.get().empty()) return;
@@ -208,25 +214,16 @@ void MonitoringCheck::add_summary(const job::Problems& problems, Log& log) {
   alerts_.push_back({text, "no jobs"});
 }
 
-int MonitoringCheck::finish(const job::Problems& problems, bool is_complete,
-                            const AlertFilter& filter, Log& log) {
-  if (is_complete) {
-    add_summary(problems, log);
+std::vector<Alert> Evaluation::finish(const job::ListingResult& listing) {
+  const job::Problems& problems = listing.problems;
+  if (listing.is_complete) {
+    add_summary(problems);
   } else {
     for (const job::Problem& problem : problems) alerts_.push_back({problem.text(), "incomplete"});
-    alerts_.push_back({kIncompleteResult, "incomplete"});
+    alerts_.push_back({inspect::kIncompleteResult, "incomplete"});
     code_ = job::exit_status(problems, job::blocking_count(config_.servers.urls.size()));
   }
-
-  if (filter) filter(alerts_, problems);
-  for (const Alert& alert : alerts_) {
-    if (!alert.is_result) {
-      log.write(alert.is_repeat ? LogLevel::warning : LogLevel::error, alert.text);
-    } else if (!alert.is_repeat || log.is_enabled(LogLevel::warning)) {
-      print(alert.text + '\n');
-    }
-  }
-  return code_;
+  return std::move(alerts_);
 }
 
-}  // namespace redlock::inspect
+}  // namespace redlock::monitor

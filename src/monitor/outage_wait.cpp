@@ -1,4 +1,4 @@
-#include "admin/outage_wait.h"
+#include "monitor/outage_wait.h"
 
 #include <algorithm>
 #include <chrono>
@@ -8,7 +8,7 @@
 #include "store/history.h"
 #include "store/keys.h"
 
-namespace redlock::admin {
+namespace redlock::monitor {
 namespace {
 
 /// A longer outage is reported even if --connect-timeout is longer, so that checks do not pile up.
@@ -102,4 +102,4 @@ void OutageWait::set_timeout(Duration remaining) {
   client_.renew_timeout(std::min(timeout, timing.connect_timeout));
 }
 
-}  // namespace redlock::admin
+}  // namespace redlock::monitor

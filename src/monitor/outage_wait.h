@@ -11,7 +11,7 @@
 #include "config/config.h"
 #include "job/problem.h"
 
-namespace redlock::admin {
+namespace redlock::monitor {
 
 /// With an explicit --connect-timeout, the check waits for every server. By default it waits only
 /// until it can read a quorum, so that one dead server does not delay every check.
@@ -37,4 +37,4 @@ class OutageWait {
   const TimePoint deadline_;
 };
 
-}  // namespace redlock::admin
+}  // namespace redlock::monitor

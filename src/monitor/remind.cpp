@@ -1,24 +1,22 @@
-// --remind: decides which alerts of a check this host prints. Each alert is stored as a notice, so
-// that the servers select one reporter, as for the incidents of a run.
+#include "monitor/remind.h"
+
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <chrono>
-#include <functional>
 #include <set>
 
-#include "admin/actions.h"
-#include "admin/outage_wait.h"
 #include "base/wall_time.h"
 #include "client/notice_vote.h"
-#include "inspect/actions.h"
 #include "os/clock.h"
 #include "os/entropy.h"
 #include "store/keys.h"
 
-namespace redlock::admin {
+namespace redlock::monitor {
 namespace {
 
+/// The topic of the one-time alert that this check has no stored state.
+constexpr const char* kFirstCheck = "first check";
 /// The quiet period of an alert that is never repeated.
 constexpr Seconds kForever = std::chrono::days(100 * 365);
 /// A quiet period ends up to this much early, because cron starts each check with a
@@ -42,7 +40,7 @@ LockKey check_key(const config::Config& config) {
 
 /// Stores `alerts` and sets their `is_repeat`. Returns the votes; see client::vote_on_notices().
 std::vector<client::NoticeVote> vote(const config::Config& config, client::BatchClient& client,
-                                     OutageWait& wait, const std::vector<inspect::Alert*>& alerts,
+                                     OutageWait& wait, const std::vector<Alert*>& alerts,
                                      const std::set<std::size_t>& failing) {
   if (alerts.empty()) return {};
 
@@ -53,9 +51,9 @@ std::vector<client::NoticeVote> vote(const config::Config& config, client::Batch
   const std::string run = os::random_id();
 
   std::vector<store::NoticeRequest> requests;
-  for (const inspect::Alert* const alert : alerts) {
+  for (const Alert* const alert : alerts) {
     const std::uint64_t cause = store::stable_hash(check + ' ' + alert->topic);
-    const Seconds period = alert->topic == inspect::kFirstCheck ? kForever : quiet;
+    const Seconds period = alert->topic == kFirstCheck ? kForever : quiet;
     requests.push_back({.key = alert->job.value_or(check_key(config)),
                         .notice = {.cause = fmt::format("remind:{:016x}", cause), .time = now},
                         .candidate = {now + period, run},
@@ -73,51 +71,50 @@ std::vector<client::NoticeVote> vote(const config::Config& config, client::Batch
   return votes;
 }
 
-/// Stores the alert kFirstCheck, and removes it unless it applies. This write also finds the
-/// servers that can be read but not written; they get an alert, and are added to `failing`.
-void store_first_check(const config::Config& config, client::BatchClient& client, OutageWait& wait,
-                       std::vector<inspect::Alert>& alerts, std::set<std::size_t>& failing) {
-  const auto first = std::ranges::find(alerts, inspect::kFirstCheck, &inspect::Alert::topic);
-  if (first == alerts.end()) return;
-
-  const client::NoticeVote result = vote(config, client, wait, {&*first}, failing).front();
+/// Returns the alert for a first check, if it applies. Storing it also finds the servers that can
+/// be read but not written; they get an alert, and are added to `failing`.
+std::vector<Alert> store_first_check(const config::Config& config, client::BatchClient& client,
+                                     OutageWait& wait, std::size_t job_count,
+                                     std::set<std::size_t>& failing) {
+  Alert first{fmt::format("this check has no earlier state, because it is new or the servers have "
+                          "lost their data; it covers {} job{}",
+                          job_count, job_count == 1 ? "" : "s"),
+              kFirstCheck};
+  const client::NoticeVote result = vote(config, client, wait, {&first}, failing).front();
   if (!result.is_stored) {
-    first->text = fmt::format(
+    first.text = fmt::format(
         "cannot store the state of --remind, so every check prints this: {}; see --check, and "
         "PERMISSIONS in redlock-run-servers(7)",
         result.errors.rbegin()->second);
-    return;
+    return {first};
   }
 
-  if (first->is_repeat) alerts.erase(first);
+  std::vector<Alert> alerts;
+  if (!first.is_repeat) alerts.push_back(first);
   for (const auto& [index, error] : result.errors) {
     const bool is_new = failing.insert(index).second;
-    if (is_new) alerts.push_back(inspect::server_alert(config.servers.urls[index], error));
+    if (is_new) alerts.push_back(server_alert(config.servers.urls[index], error));
   }
-}
-
-void filter_alerts(const config::Config& config, client::BatchClient& client, OutageWait& wait,
-                   std::vector<inspect::Alert>& alerts, const job::Problems& problems) {
-  std::set<std::size_t> failing;
-  for (const job::Problem& problem : problems) failing.insert(problem.server_index);
-  store_first_check(config, client, wait, alerts, failing);
-
-  std::vector<inspect::Alert*> others;
-  for (inspect::Alert& alert : alerts) {
-    if (!alert.topic.empty() && alert.topic != inspect::kFirstCheck) others.push_back(&alert);
-  }
-  vote(config, client, wait, others, failing);
+  return alerts;
 }
 
 }  // namespace
 
-int check_and_remind(const config::Config& config, client::BatchClient& client, Log& log) {
-  OutageWait wait(config, client);
-  return inspect::show_history(
-      config, client, log,
-      {.should_read_again = std::bind_front(&OutageWait::before_reading_again, &wait),
-       .filter =
-           std::bind_front(filter_alerts, std::cref(config), std::ref(client), std::ref(wait))});
+void mark_repeats(const config::Config& config, client::BatchClient& client, OutageWait& wait,
+                  const job::ListingResult& listing, std::size_t job_count,
+                  std::vector<Alert>& alerts) {
+  std::set<std::size_t> failing;
+  for (const job::Problem& problem : listing.problems) failing.insert(problem.server_index);
+  if (listing.is_complete) {
+    for (const Alert& alert : store_first_check(config, client, wait, job_count, failing))
+      alerts.push_back(alert);
+  }
+
+  std::vector<Alert*> others;
+  for (Alert& alert : alerts) {
+    if (!alert.topic.empty() && alert.topic != kFirstCheck) others.push_back(&alert);
+  }
+  vote(config, client, wait, others, failing);
 }
 
-}  // namespace redlock::admin
+}  // namespace redlock::monitor

@@ -1,0 +1,58 @@
+// Decides whether jobs pass --within or --overdue, and what the check has to say about them.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/wall_time.h"
+#include "config/config.h"
+#include "job/find_jobs.h"
+#include "job/job.h"
+#include "monitor/alert.h"
+
+namespace redlock::monitor {
+
+/// How --remind tells a job's problem from an earlier one with the same exit status.
+struct ProblemId {
+  /// See Alert::since.
+  std::optional<WallTime> since = {};
+  /// A run lasts too long, as opposed to a failed or missed run.
+  bool is_long_run = false;
+};
+
+/// Collects the results of the check that `config` selects.
+class Evaluation {
+ public:
+  /// `config` must outlive this object.
+  explicit Evaluation(const config::Config& config) : config_(config) {}
+
+  /// Returns whether `job` is checked. In a listing, --within needs a run, and --overdue a
+  /// schedule.
+  bool add(const job::Job& job);
+  /// Returns the alerts of the jobs, then those of the `listing` as a whole. Call it only once.
+  std::vector<Alert> finish(const job::ListingResult& listing);
+
+  /// After finish(): the status of the listing's problems if it is incomplete; 1 if a job has
+  /// failed the check or there was none; 69, 77 or 78 if the result for one is unknown; otherwise
+  /// 0.
+  int exit_status() const { return code_; }
+  std::size_t job_count() const { return job_count_; }
+
+ private:
+  bool applies_to(const job::Job& job) const;
+  /// With --remind, adds the alerts that do not fail the check.
+  void add_reminders(const job::Job& job);
+  void add_within(const job::Job& job);
+  void add_overdue(const job::Job& job);
+  void add_line(const job::Job& job, int code, const std::string& text,
+                const ProblemId& problem = {});
+  void add_summary(const job::Problems& problems);
+
+  const config::Config& config_;
+  std::vector<Alert> alerts_;
+  std::size_t job_count_ = 0;
+  int code_ = 0;
+};
+
+}  // namespace redlock::monitor

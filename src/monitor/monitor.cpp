@@ -1,0 +1,97 @@
+#include "monitor/monitor.h"
+
+#include <unistd.h>
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "inspect/history_metrics.h"
+#include "inspect/job_json.h"
+#include "inspect/output.h"
+#include "job/read_histories.h"
+#include "monitor/evaluation.h"
+#include "monitor/outage_wait.h"
+#include "monitor/remind.h"
+
+namespace redlock::monitor {
+namespace {
+
+/// What a check keeps of the jobs. They are not kept themselves, because there may be very many.
+struct Reading {
+  Evaluation evaluation;
+  inspect::HistoryMetrics metrics;
+  /// With --json, the object of each job that is checked.
+  std::vector<std::string> objects = {};
+  job::ListingResult listing = {};
+};
+
+Reading read_and_evaluate(const config::Config& config, client::BatchClient& client, Log& log) {
+  Reading reading{Evaluation(config), inspect::HistoryMetrics(config)};
+  const auto evaluate = [&](const job::Job& job, bool may_miss_jobs) {
+    const bool is_checked = reading.evaluation.add(job);
+    if (is_checked && config.output.json)
+      reading.objects.push_back(inspect::history_json(config, job, may_miss_jobs));
+
+    // Accepts an unknown pause: --within does not use it, and --overdue reports it.
+    return reading.metrics.add(job) && job.history.is_complete;
+  };
+
+  reading.listing = job::read_histories(config, client, log, evaluate);
+  return reading;
+}
+
+/// Whether a person has started the check, rather than cron, which would mail its output.
+bool is_on_terminal() {
+  return ::isatty(STDIN_FILENO) == 1 || ::isatty(STDOUT_FILENO) == 1 ||
+         ::isatty(STDERR_FILENO) == 1;
+}
+
+void print_objects(const config::Config& config, const std::vector<std::string>& objects) {
+  if (!config.lock.name.get().empty()) return inspect::print(objects.front() + '\n');
+
+  inspect::JsonArrayPrinter array;
+  for (const std::string& object : objects) array.add(object);
+  array.finish();
+}
+
+void print_alerts(const std::vector<Alert>& alerts, Log& log) {
+  for (const Alert& alert : alerts) {
+    const bool needs_attention = !alert.topic.empty() && !alert.is_repeat;
+    const LogLevel level = needs_attention ? LogLevel::error : LogLevel::warning;
+    if (!alert.is_result) {
+      log.write(level, alert.text);
+    } else if (log.is_enabled(level)) {
+      inspect::print(alert.text + '\n');
+    }
+  }
+}
+
+}  // namespace
+
+int check_jobs(const config::Config& config, client::BatchClient& client, Log& log) {
+  std::optional<OutageWait> wait;
+  if (config.inspect.remind) wait.emplace(config, client);
+
+  // Read the jobs, and evaluate each as it arrives. After an outage, only the last reading counts.
+  std::optional<Reading> reading;
+  do {
+    reading.emplace(read_and_evaluate(config, client, log));
+  } while (wait && wait->before_reading_again(reading->listing.problems));
+
+  auto& [evaluation, metrics, objects, listing] = *reading;
+  metrics.add_problems(listing.problems);
+  std::vector<Alert> alerts = evaluation.finish(listing);
+
+  // Filter. On a terminal, nothing is stored, because that would suppress the next mail.
+  if (wait && !is_on_terminal())
+    mark_repeats(config, client, *wait, listing, evaluation.job_count(), alerts);
+
+  // Print.
+  if (config.output.json) print_objects(config, objects);
+  print_alerts(alerts, log);
+  const int export_code = metrics.write(listing, log);
+  return evaluation.exit_status() != 0 ? evaluation.exit_status() : export_code;
+}
+
+}  // namespace redlock::monitor

@@ -1,0 +1,121 @@
+// A scheduled run reports the failure of its last attempt, and a try in a terminal takes no mail.
+#include <doctest/doctest.h>
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "e2e/monitoring/cron_mails.h"
+#include "e2e/once_job.h"
+#include "support/terminal.h"
+
+namespace redlock::test::remind {
+namespace {
+
+const Args kFailsHourly{"-q", "--schedule", "30 * * * *", "job", "-c", "exit 3"};
+
+/// What `args` show on a terminal. `script` is for sh, and has the command line as "$@".
+std::string shown_on_terminal(const VirtualTime& time, const Args& args,
+                              const std::string& script = R"("$@")") {
+  const Terminal terminal;
+  Run run = time.launch(args)
+                .under({"sh", "-c", script + "; echo end", "sh"})
+                .on_terminal(terminal.path())
+                .start();
+  std::string shown;
+  REQUIRE(wait_until([&] { return (shown += terminal.shown()).ends_with("end\r\n"); }));
+  return shown;
+}
+
+TEST_CASE("a job that fails two times in three is reported every 12 hours, by one of its hosts") {
+  Quorum quorum(3);
+  VirtualTime time = time_of(quorum);
+  std::vector<std::int64_t> mailed;
+  // The runs of two hours, then some just before and after the end of the quiet period.
+  std::vector<std::int64_t> minutes;
+  for (std::int64_t minute = 0; minute < 120; minute += 5) minutes.push_back(minute);
+  minutes.insert(minutes.end(), {715, 720 + 5, 720 + 10, 720 + 15});
+
+  for (std::size_t i = 0; i < minutes.size(); ++i) {
+    time.advance_to(minutes[i] * kMinute + 1);
+    time.host = i % 2 == 0 ? "web1" : "web2";
+    const int status = i % 3 == 2 ? 0 : 3;
+    const ProcessResult result =
+        time.run({"-q", "--schedule", kFiveMinutes, "job", "-c", "exit " + std::to_string(status)});
+    CHECK_EXIT(result, exit_with(status));
+    if (result.err.empty()) continue;
+
+    mailed.push_back(minutes[i]);
+    check_one_mail({result.err}, {"' " + phrase::kHasFailed + "3, and no attempt is left"});
+  }
+  CHECK(mailed == std::vector<std::int64_t>{0, 725});
+  CHECK_FALSE(contains(time.run({"--history", "job"}).out, "skipped"));
+}
+
+TEST_CASE("only the last attempt of a scheduled run reports its failure") {
+  RedisServer server;
+  const VirtualTime time(server);
+  const auto error_of = [&time](const Args& options, const std::string& name) {
+    const ProcessResult result = time.run(Args{"-q"} + options + Args{name, "-c", "exit 3"});
+    CHECK_EXIT(result, exit_with(3));
+    return result.err;
+  };
+
+  const Args retried{"--schedule", kFiveMinutes, "--attempts", "2"};
+  CHECK(error_of(retried, "retried") == "");
+  CHECK(error_of(retried, "retried")
+            .starts_with("redlock-run: retried: occurrence '2030-01-07T02:30Z' " +
+                         phrase::kHasFailed));
+  CHECK(contains(error_of({"--schedule", kFiveMinutes}, "another"), phrase::kHasFailed));
+
+  CHECK(error_of({"--schedule", kFiveMinutes, "--attempts", "inf"}, "endless") == "");
+  CHECK(error_of({"--once-for", "v1", "--attempts", "1"}, "migration") == "");
+  CHECK(error_of({}, "plain") == "");
+}
+
+TEST_CASE("a failure that is an error of its own is reported once, and each time") {
+  RedisServer server;
+  VirtualTime time(server);
+  for (const std::int64_t hour : {0, 1}) {
+    time.advance_to(hour * kHour + 1);
+    const ProcessResult result =
+        time.run({"-q", "--schedule", "30 * * * *", "job", "-c", "kill -9 $$"});
+    check_one_mail({result.err}, {"COMMAND was terminated by SIGKILL"});
+  }
+}
+
+TEST_CASE("a failure on a terminal does not suppress the mail for the next one") {
+  RedisServer server;
+  VirtualTime time(server);
+  CHECK(contains(shown_on_terminal(time, kFailsHourly), phrase::kHasFailed));
+  time.advance_to(kHour + 1);
+  CHECK(contains(time.run(kFailsHourly).err, phrase::kHasFailed));
+  time.advance_to(2 * kHour + 1);
+  CHECK(time.run(kFailsHourly).err == "");
+}
+
+TEST_CASE("on a terminal, --remind prints every problem and stores nothing") {
+  RedisServer server;
+  VirtualTime time(server);
+  cron(time, "job", "30 2 * * *", 1);
+  time.advance_to(kHour);
+  const std::vector<std::string> keys = server.keys();
+  const auto record = server.get(kJobRecord);
+  const std::string alarm = "job: " + phrase::kOverdueBy;
+
+  for (const char* const script : {R"("$@")", R"("$@" 2>&1 | cat)", R"("$@" < /dev/null | cat)",
+                                   R"("$@" < /dev/null 2> /dev/null)"}) {
+    CAPTURE(script);
+    const std::string shown = shown_on_terminal(time, kCheck, script);
+    CHECK(shown.starts_with(alarm));
+    CHECK(lines_of(shown).size() == 2);
+  }
+  CHECK(server.keys() == keys);
+  CHECK(server.get(kJobRecord) == record);
+
+  check_one_mail(mails_at(time, kHour + kMinute, 1), {alarm, kNoState});
+  CHECK(shown_on_terminal(time, kCheck).starts_with(alarm));
+}
+
+}  // namespace
+}  // namespace redlock::test::remind
