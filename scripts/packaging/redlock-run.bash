@@ -23,7 +23,7 @@ declare -gA _redlock_run_options=(
   [-x]='' [-e]='' [--exclusive]='' [-o]='' [--close]=''
   [--status]='' [--list]='' [--history]='' [--overdue]=ANY [--within]=ANY [--remind]=ANY
   [--break]='' [--yes]='' [--check]=''
-  [--pause]=ANY [--resume]='' [--forget]='' [--note]=ANY
+  [--pause]=ANY [--resume]='' [--acknowledge]='' [--forget]='' [--note]=ANY
 )
 
 # The functions below share the local variables of _redlock_run. A completion is `before` followed by a
@@ -154,7 +154,7 @@ _redlock_run_option() {
       ;;
     --break) inspecting=1 listings=(--list) unwanted='"state":"paused"$' ;;
     --list) inspecting=1 listings=(--list) ;;
-    --status | --history | --pause | --resume | --forget | --check) inspecting=1 ;;
+    --status | --history | --pause | --resume | --acknowledge | --forget | --check) inspecting=1 ;;
   esac
 }
 

@@ -12,6 +12,7 @@
 #include "inspect/output.h"
 #include "job/read_job.h"
 #include "os/identity.h"
+#include "report/holder_text.h"
 #include "store/keys.h"
 #include "store/scripts.h"
 
@@ -180,14 +181,14 @@ int break_lock(const config::Config& config, client::BatchClient& client, Log& l
   int code = 0;
   if (exists) code = break_if_confirmed(config, client, job, log);
 
-  const auto report_remaining = [&](const char* message) {
+  const auto report_remaining = [&](const std::string& message) {
     log.write(exists ? LogLevel::warning : LogLevel::error, message);
     if (!exists) code = config::kExitHeld;
   };
 
   // Only reports a pause, which may keep other hosts from starting until the holder has stopped.
   if (job.pause)
-    report_remaining("--break does not end the pause; use --resume when the job may start again");
+    report_remaining("--break does not end the pause: " + report::pause_text(*job.pause));
   // Read the job again, now with its occurrences: they may be the only sign that it has ever run.
   if (!job.pause && !has_ever_run(job)) report_unknown_name(job::read_job(config, client), log);
   // Breaking a lock can stop a job, so it never extends to slots that the user has not specified.

@@ -260,7 +260,7 @@ int forget_occurrence(const config::Config& config, client::BatchClient& client,
 
   if (code != 0) return code;
   if (stored.job.pause) {
-    log.warning("the job is still paused; use --resume");
+    log.warning("the job is still paused; see --status");
   } else if (stored.job.lock().is_taken() && !stored.has_lock()) {
     log.warning("another run holds or retains the lock; wait for it, for example with -w");
   }

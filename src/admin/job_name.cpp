@@ -11,12 +11,14 @@ bool has_ever_run(const job::Job& job) {
          std::ranges::any_of(job.all_locks(), &job::Lock::is_taken);
 }
 
-void report_unknown_name(const job::Job& job, Log& log, const char* effect) {
-  if (!job.is_complete() || has_ever_run(job) || job.has_unlisted_token || job.is_slot) return;
+bool report_unknown_name(const job::Job& job, Log& log, const char* effect) {
+  if (!job.is_complete() || has_ever_run(job) || job.has_unlisted_token || job.is_slot)
+    return false;
 
   const bool has_bracket = job.name.find('[') != std::string::npos;
   log.error(fmt::format("no job has this name{}{}; see --history for the names",
                         has_bracket ? " (brackets alone do not make a pattern)" : "", effect));
+  return true;
 }
 
 }  // namespace redlock::admin

@@ -23,38 +23,32 @@ struct PauseChange : store::GlobPause {
 struct PauseTarget {
   PauseTarget(const config::Config& config, const job::Job& job, const PauseChange& change);
 
-  /// The commands that record a pause of length `remaining` from `now`.
-  std::vector<redis::Command> mark_commands(WallTimeMs now, Duration remaining) const;
+  /// The command that records a pause of length `remaining` from `now`; nullopt without a log.
+  std::optional<redis::Command> mark_command(WallTimeMs now, Duration remaining) const;
 
   /// The job's NAME; not sanitized.
   std::string name;
   LockKey key;
   /// The cluster nodes that store the job; empty without a cluster.
   std::string nodes;
-  /// The user has given the job's exact name, so --resume also ends a pause that was set by name.
-  bool is_named;
   bool is_paused;
   /// The log to continue; nullopt if the job has no occurrence record, or that is unreadable.
   std::optional<store::PauseLog> pause_log;
-  /// Set if --pause NAME has something to acknowledge.
-  std::optional<store::Acknowledgement> acknowledgement;
-  /// The job's due time, if that has been reached or its run has failed; see job::is_behind().
-  std::optional<WallTime> missed;
   /// For --resume: the times that the pause has skipped.
   std::optional<job::MissedTimes> skipped;
 };
 
 struct PauseResult {
-  /// A quorum has executed the update. If false, only `removed` is set.
+  /// A quorum has executed the update. If false, only `earlier` is set.
   bool is_confirmed = false;
   /// Whether the update has failed on some servers, although a quorum has executed it.
   bool is_partial = false;
-  /// The update has stored or ended a pause.
+  /// For --resume: the update has ended a pause.
   bool is_changed = false;
   /// The job's pause that ends last, as of the return of update_pauses(), if any.
   std::optional<store::GlobPause> pause = {};
-  /// The pauses that the update has ended or replaced, once for each server.
-  std::vector<store::GlobPause> removed = {};
+  /// See store::PauseReply::earlier; once for each server.
+  std::vector<store::GlobPause> earlier = {};
 };
 
 /// Applies `change` on all servers. Returns one result for each target, and adds the failures to
@@ -69,18 +63,24 @@ store::Holder own_origin(const std::string& note);
 /// Whether this user has set `pause` on this host.
 bool is_own_pause(const store::Pause& pause);
 
-/// Logs the effects of `change` that the user may not expect: the pauses of others that it has
-/// removed, and the scheduled times that the ended pause has skipped.
+/// Whether `change` has had its full effect, rather than being outlasted by another pause.
+bool has_taken_effect(const PauseChange& change, const PauseResult& result);
+/// The result for one job, as printable text and as a JSON object.
+std::string pause_result_text(const PauseChange& change, const PauseResult& result);
+std::string pause_result_json(const PauseChange& change, const PauseTarget& target,
+                              const PauseResult& result);
+
+/// Logs the effects of `change` that the user may not expect: the earlier pauses that it has ended,
+/// extended or failed to shorten, and the scheduled times that an ended pause has skipped.
 void report_side_effects(const PauseChange& change, const std::vector<PauseTarget>& targets,
                          const std::vector<PauseResult>& results, Log& log);
 
 /// "3 of 20 jobs (a, b, c)" for `names`, which are not sanitized. At most five are shown.
 std::string jobs_text(const std::vector<std::string>& names, std::size_t total);
 
-/// Applies `change` to the jobs that match its glob. `literal` is the job named like the glob,
-/// which has not run. Returns 0 if all jobs were found and a quorum has confirmed each update, and
-/// 1 if no job matches.
+/// Applies `change` to the jobs that match its glob. Returns 0 if all jobs were found and a quorum
+/// has confirmed each update, and 1 if no job matches.
 int change_matching_pauses(const config::Config& config, client::BatchClient& client,
-                           const job::Job& literal, const PauseChange& change, Log& log);
+                           const PauseChange& change, Log& log);
 
 }  // namespace redlock::admin

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <chrono>
 #include <map>
+#include <optional>
 #include <utility>
 
 #include "admin/pause.h"
@@ -19,40 +20,57 @@ namespace {
 /// Skipped times are an error, or a warning if the job runs again within this time.
 constexpr Seconds kRunsAgainSoon = std::chrono::hours(1);
 
-/// Whether the user has evidently intended that `change` removes the pause `removed`.
-bool is_intended(const PauseChange& change, const store::GlobPause& removed) {
-  if (!is_own_pause(removed)) return false;
-  if (change.resumes) return change.glob.empty() || removed.glob == change.glob;
-  return removed.remaining <= change.remaining;
+/// What a change has done to an earlier pause.
+struct Effect {
+  const char* verb;
+  LogLevel level;
+};
+
+/// Returns nullopt if the effect on `earlier` is the one that the user has evidently intended.
+std::optional<Effect> effect_on(const store::GlobPause& earlier, const PauseChange& change,
+                                const PauseResult& result) {
+  const bool is_own = is_own_pause(earlier);
+  if (change.resumes) {
+    if (is_own && (change.glob.empty() || earlier.glob == change.glob)) return std::nullopt;
+    return Effect{"ends", LogLevel::error};
+  }
+  if (earlier.remaining < change.remaining)
+    return Effect{"extends", is_own ? LogLevel::warning : LogLevel::error};
+
+  // A longer pause has no effect if only a minority of the servers has it.
+  if (earlier.remaining == change.remaining || has_taken_effect(change, result))
+    return std::nullopt;
+  return Effect{"does not shorten", LogLevel::error};
 }
 
-/// Logs each removed pause once, with its jobs. Omits those that --resume was meant to end.
-void report_removed_pauses(const PauseChange& change, const std::vector<PauseTarget>& targets,
+/// Logs the effect on each earlier pause once, with its jobs.
+void report_earlier_pauses(const PauseChange& change, const std::vector<PauseTarget>& targets,
                            const std::vector<PauseResult>& results, Log& log) {
-  struct Removed {
+  struct Affected {
     const store::GlobPause* pause = nullptr;
+    Effect effect = {};
     std::vector<std::string> names;
   };
-  std::map<std::pair<std::string, std::string>, Removed> by_origin;
+  std::map<std::pair<std::string, std::string>, Affected> by_origin;
   for (std::size_t i = 0; i < targets.size(); ++i) {
-    for (const store::GlobPause& pause : results[i].removed) {
-      if (change.resumes && is_intended(change, pause)) continue;
-      Removed& removed = by_origin[{store::format_origin(pause.origin), pause.glob}];
-      removed.pause = &pause;
-      if (removed.names.empty() || removed.names.back() != targets[i].name)
-        removed.names.push_back(targets[i].name);
+    for (const store::GlobPause& pause : results[i].earlier) {
+      const std::optional<Effect> effect = effect_on(pause, change, results[i]);
+      if (!effect) continue;
+
+      Affected& affected = by_origin[{store::format_origin(pause.origin), pause.glob}];
+      affected.pause = &pause;
+      affected.effect = *effect;
+      if (affected.names.empty() || affected.names.back() != targets[i].name)
+        affected.names.push_back(targets[i].name);
     }
   }
 
-  for (const auto& [origin, removed] : by_origin) {
-    const store::GlobPause& pause = *removed.pause;
-    const char* const replaces = pause.remaining > change.remaining ? "shortens" : "replaces";
-    std::string text = fmt::format("this {} an earlier pause", change.resumes ? "ends" : replaces);
+  for (const auto& [origin, affected] : by_origin) {
+    const store::GlobPause& pause = *affected.pause;
+    std::string text = fmt::format("this {} an earlier pause", affected.effect.verb);
     if (!pause.glob.empty()) text += fmt::format(", set with '{}'", printable(pause.glob));
-    if (!change.glob.empty()) text += ", for " + jobs_text(removed.names, targets.size());
-    text += ": " + report::pause_text(pause);
-
-    log.write(is_intended(change, pause) ? LogLevel::warning : LogLevel::error, text);
+    if (!change.glob.empty()) text += ", for " + jobs_text(affected.names, targets.size());
+    log.write(affected.effect.level, text + ": " + report::pause_text(pause));
   }
 }
 
@@ -65,7 +83,7 @@ bool is_own_pause(const store::Pause& pause) {
 
 void report_side_effects(const PauseChange& change, const std::vector<PauseTarget>& targets,
                          const std::vector<PauseResult>& results, Log& log) {
-  report_removed_pauses(change, targets, results, log);
+  report_earlier_pauses(change, targets, results, log);
 
   for (std::size_t i = 0; i < targets.size(); ++i) {
     const std::optional<job::MissedTimes>& skipped = targets[i].skipped;

@@ -1,15 +1,14 @@
 // Sends the requests that pause or resume jobs. The jobs of one page share a connection and its
 // round trips. A name is a page of one job.
+#include <fmt/format.h>
+
 #include <algorithm>
-#include <chrono>
 #include <functional>
 #include <list>
 #include <map>
 
 #include "admin/pause.h"
 #include "admin/write_pipeline.h"
-#include "base/text.h"
-#include "base/wall_time.h"
 #include "os/clock.h"
 #include "store/keys.h"
 
@@ -35,22 +34,7 @@ class PauseUpdate : public WritePipeline {
   PauseUpdate(const config::Config& config, const PauseChange& change,
               const std::vector<const PauseTarget*>& page, std::size_t /*index*/)
       : WritePipeline(config), jobs(page.size()), change_(change) {
-    if (change.glob.empty()) {
-      update_pause_key(*page.front(), jobs.front());
-      return;
-    }
-
-    // Reads the server's clock, by which the pauses of globs are compared; ours is the fallback.
-    send({"TIME"}, [this, page](const redis::Reply& time) {
-      const auto seconds =
-          parse_integer<std::uint32_t>(time.elements.empty() ? "" : time.elements[0].text);
-      if (seconds) {
-        const int microseconds = parse_integer<int>(time.elements.back().text).value_or(0);
-        now_ = from_unix(*seconds) + std::chrono::milliseconds(microseconds / 1000);
-      }
-
-      for (std::size_t i = 0; i < page.size(); ++i) update_pause_key(*page[i], jobs[i]);
-    });
+    for (std::size_t i = 0; i < page.size(); ++i) update_pause_key(*page[i], jobs[i]);
   }
 
   /// The result for each job, in the order of the page.
@@ -59,10 +43,18 @@ class PauseUpdate : public WritePipeline {
  private:
   void update_pause_key(const PauseTarget& target, ServerPause& job) {
     const std::string key = store::pause_key(target.key);
-    update(command(target, key), job.error, [this, &target, &job, key](const redis::Reply& reply) {
+    update(command(key), job.error, [this, &target, &job, key](const redis::Reply& reply) {
       job = {store::parse_pause_reply(reply)};
-      if (change_.resumes || job.code != Code::held) return update_copy(target, job);
-      job.error = redis::misconfigured(store::invalid_pause_text(key));
+      if (job.code == Code::held && !change_.resumes) {
+        job.error = redis::misconfigured(store::invalid_pause_text(key));
+      } else if (job.code == Code::too_many_pauses) {
+        job.error = redis::misconfigured(fmt::format(
+            "a job already has the maximum of {} pauses by pattern; pause it by name, or end one "
+            "of those pauses",
+            store::kMaxGlobPauses));
+      } else {
+        update_copy(target, job);
+      }
     });
   }
 
@@ -75,22 +67,21 @@ class PauseUpdate : public WritePipeline {
 
       // An error is ignored, because the pause is in effect, and a refused run leaves a mark too.
       const Duration remaining = job.pause ? job.pause->remaining : Duration();
-      for (redis::Command& mark : target.mark_commands(os::wall_now_ms(), remaining))
-        send(std::move(mark), [](const redis::Reply&) {});
+      if (std::optional<redis::Command> mark = target.mark_command(os::wall_now_ms(), remaining))
+        send(std::move(*mark), [](const redis::Reply&) {});
       // If no pause is left, notifies the waiters. If that fails, they find out by polling.
       if (!job.pause) send(store::notify_command(target.key), [](const redis::Reply&) {});
     };
 
-    update(command(target, target.key.get()), job.error, on_reply);
+    update(command(target.key.get()), job.error, on_reply);
   }
 
-  redis::Command command(const PauseTarget& target, const std::string& key) const {
-    if (!change_.resumes) return store::pause_command(key, change_, now_);
-    return store::resume_command(key, target.is_named ? "" : change_.glob, now_);
+  redis::Command command(const std::string& key) const {
+    if (change_.resumes) return store::resume_command(key, change_.glob, os::wall_now_ms());
+    return store::pause_command(key, change_, os::wall_now_ms());
   }
 
   const PauseChange& change_;
-  WallTimeMs now_ = os::wall_now_ms();
 };
 
 /// Merges the servers' results for the job at `position` in the page, and adds to `problems`.
@@ -105,19 +96,20 @@ PauseResult merge_updates(const std::list<PauseUpdate>& updates, std::size_t pos
     if (failure) failed.push_back({update.server_index, update.server, *failure});
     if (job.code == Code::ok) result.is_changed = true;
     if (job.pause && !failure) pauses.push_back(*job.pause);
-    result.removed.insert(result.removed.end(), job.removed.begin(), job.removed.end());
+    result.earlier.insert(result.earlier.end(), job.earlier.begin(), job.earlier.end());
   }
 
   job::add_new_problems(problems, failed);
-  if (!job::has_quorum(failed, updates.size())) return {.removed = result.removed};
+  if (!job::has_quorum(failed, updates.size())) return {.earlier = result.earlier};
   result.is_confirmed = true;
   result.is_partial = !failed.empty();
 
-  // The job is paused if enough servers have a pause to prevent a quorum, counting the failed ones.
-  const std::size_t needed = job::blocking_count(updates.size());
-  if (pauses.size() + failed.size() < needed) return result;
+  // The job is paused while enough servers have a pause to prevent a quorum. The failed ones count,
+  // because they may have it too.
+  const std::size_t needed = job::blocking_count(updates.size()) - failed.size();
+  if (pauses.size() < needed) return result;
   std::ranges::sort(pauses, std::greater(), &store::GlobPause::remaining);
-  result.pause = pauses[std::min(needed, pauses.size()) - 1];
+  result.pause = pauses[needed - 1];
   return result;
 }
 

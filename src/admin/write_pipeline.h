@@ -21,7 +21,7 @@ class WritePipeline : public client::Pipeline {
   enum class Access { required, optional };
   /// Sends a script whose reply is {CODE, ...}. Any other reply is stored in `error`, which must
   /// outlive the query. `on_reply` is not called once `error` is set. With --wait-replicas, too few
-  /// acknowledgements set `failure`.
+  /// acknowledgments set `failure`.
   void update(redis::Command script, std::optional<redis::Failure>& error, OnReply on_reply,
               Access access = Access::required);
   /// Sends a script and passes its CODE to `on_code`. An error makes the whole server fail.

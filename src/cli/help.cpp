@@ -49,6 +49,7 @@ redlock-run [OPTION]... NAME -c 'SHELL COMMAND'
 redlock-run [OPTION]... --status NAME | --list [GLOB] | --break NAME | --check
 redlock-run [OPTION]... --history [NAME | GLOB] [--overdue DUR | --within DUR]
 redlock-run [OPTION]... --pause DUR {NAME | GLOB} | --resume {NAME | GLOB}
+redlock-run [OPTION]... --acknowledge NAME
 redlock-run [OPTION]... --forget NAME [--once-for ID | --schedule EXPR]
 
 Acquire the lock NAME in Redis, run COMMAND while renewing the lease, release

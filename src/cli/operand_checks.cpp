@@ -35,6 +35,7 @@ constexpr Subcommand kSubcommands[] = {
     {"break,unlock", "--break NAME", 1},
     {"pause", "--pause DURATION NAME", 2},
     {"resume,unpause", "--resume NAME", 1},
+    {"acknowledge", "--acknowledge NAME", 1},
     {"forget", "--forget NAME", 1},
     {"check", "--check", 1},
     {"help", "--help", 0},

@@ -48,7 +48,18 @@ enum class OnLost {
   warn,    ///< continue, even if another copy is running
 };
 
-enum class Action { run, status, list, history, break_lock, check, pause, resume, forget };
+enum class Action {
+  run,
+  status,
+  list,
+  history,
+  break_lock,
+  check,
+  pause,
+  resume,
+  acknowledge,
+  forget
+};
 
 /// The unit of work that is to succeed only once (--once-for, --schedule).
 struct OccurrenceConfig {

@@ -206,7 +206,7 @@ struct Job {
   PauseSpread pause_spread = {};
   /// The past pauses and the current one, whose period ends at `now` if it is endless.
   store::PauseLog pause_log = {};
-  store::Acknowledgement acknowledged = {};
+  store::Acknowledgment acknowledged = {};
   /// Whether it depends on the servers that could not be read if the job is paused.
   bool is_pause_unknown = false;
   /// No pause was found, but the ACL of a server denies the pause key.

@@ -1,4 +1,4 @@
-// Decides when a job was paused, and what a pause by name has acknowledged.
+// Decides when a job was paused, and what has been acknowledged.
 #include <algorithm>
 #include <functional>
 #include <utility>
@@ -47,7 +47,7 @@ void merge_past_pauses(Job& job, const JobCopies& copies) {
   const auto acknowledged =
       confirmed_mark(job, copies, &store::Marks::acknowledged, unread,
                      [](const auto& mark) { return std::pair(mark.misses, mark.failures); });
-  job.acknowledged = acknowledged.value_or(store::Acknowledgement());
+  job.acknowledged = acknowledged.value_or(store::Acknowledgment());
 
   // Of two logs written in one second, the one that ends earlier is newer: it is from --resume.
   const auto log_order = [](const store::PauseLog& mark) {

@@ -46,7 +46,7 @@ PauseReply parse_pause_reply(const redis::Reply& reply) {
     const GlobPause pause{{origin, remaining_from(parts[0].integer)},
                           percent_decode(parts[1].text)};
     if (i == 1) parsed.pause = pause;
-    if (i > 1) parsed.removed.push_back(pause);
+    if (i > 1) parsed.earlier.push_back(pause);
   }
   return parsed;
 }

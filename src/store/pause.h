@@ -28,9 +28,12 @@ struct GlobPause : Pause {
   std::string glob = {};
 };
 
-/// The command that stores `pause` in `key`, unless that holds something else. A pause by name
-/// replaces all others; one by glob only that of the same glob. A wrong `now` affects the other
-/// pauses only while one of them is infinite.
+/// How many pauses by glob a job can have at once.
+inline constexpr int kMaxGlobPauses = 16;
+
+/// The command that stores `pause` in `key`, unless that holds something else, or a pause of the
+/// same glob that lasts as long. Other pauses are kept. `now` is used only if the server denies
+/// TIME, and a wrong value matters only while one of the pauses is infinite.
 redis::Command pause_command(const std::string& key, const GlobPause& pause, WallTimeMs now = {});
 /// The command that ends the pause of `glob`; if `key` has no line for it, those of all globs. With
 /// an empty `glob`, it ends all pauses.
@@ -38,12 +41,14 @@ redis::Command resume_command(const std::string& key, std::string_view glob = {}
                               WallTimeMs now = {});
 
 struct PauseReply {
-  /// `ok` if a pause was stored or ended, and `held` if the key holds something else.
+  /// `not_found` if there was no pause to end, `held` if the key holds something else,
+  /// `too_many_pauses`, or `ok`.
   scripts::Code code = scripts::Code::not_found;
   /// The pause in the key that ends last.
   std::optional<GlobPause> pause = {};
-  /// The pauses that the command has ended or replaced, with the time that they had left.
-  std::vector<GlobPause> removed = {};
+  /// The pauses that the command has ended, or else the previous one of its glob, with the time
+  /// that they had left.
+  std::vector<GlobPause> earlier = {};
 };
 /// Parses the reply to pause_command() or resume_command(), which must be a non-empty array.
 PauseReply parse_pause_reply(const redis::Reply& reply);

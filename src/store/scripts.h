@@ -32,6 +32,7 @@ enum class Code : std::int64_t {
   invalid_archive = -8,
   shared_record = -9,
   not_recorded = -10,
+  too_many_pauses = -11,
 };
 
 /// Returns nullopt unless `reply` is an array that starts with an integer.

@@ -26,6 +26,8 @@ struct Holder {
   /// They are escaped and truncated when a token is formatted or parsed.
   std::string user = {};
   std::string note = {};
+
+  friend bool operator==(const Holder&, const Holder&) = default;
 };
 
 /// Returns `host` as a token stores it: printable, and with '[' escaped, which would start a note.

@@ -386,8 +386,10 @@ void Server::end_pause() {
 void Server::pause_job(Duration duration) {
   world_.record(Trace::kNone, "the job is paused on node %n", index);
   const TimePoint expires = duration.is_infinite() ? TimePoint::never() : local() + duration;
-  data_.pause = Key{kPause, {}, expires, world_.schedule.now()};
-  if (key() == nullptr || key()->run == kPause) data_.slots[0].key = data_.pause;
+  const Key pause{kPause, {}, expires, world_.schedule.now()};
+  if (pause_key() == nullptr || pause_key()->expires < expires) data_.pause = pause;
+  if (key() == nullptr || (key()->run == kPause && key()->expires < expires))
+    data_.slots[0].key = pause;
 }
 
 void Server::resume_job() {

@@ -1,26 +1,31 @@
--- Stores or ends a pause; see "Pause" in store/README.md. Returns an error, {HELD} if the key holds
--- anything else, or {CODE, LAST, REMOVED...}:
---   CODE     OK if a pause was stored or ended, otherwise NOT_FOUND
+-- Adds, extends or ends a pause; see "Pause" in store/README.md. Returns an error, {HELD} if the
+-- key holds anything else, {TOO_MANY_PAUSES}, or {CODE, LAST, EARLIER...}:
+--   CODE     NOT_FOUND if there was no pause to end, otherwise OK
 --   LAST     the pause that now ends last, as {PTTL, GLOB, PAUSE}; {} if none is left
---   REMOVED  each pause that was ended or replaced, in the same form
+--   EARLIER  each pause that was ended, or else the previous one of GLOB, in the same form
 --#include lib/common.lua
 --#include lib/pause.lua
 
 -- The pause key or the lock key.
 local TARGET_KEY = KEYS[1]
--- The encoded glob, whose pause alone is replaced; '' for a pause by name, which replaces all.
+-- The encoded glob; '' for the pause by name.
 local GLOB = ARGV[1]
+-- The client's time, for a user who may not read the server's.
 local NOW_MS = ARGV[2]
--- The pause to store. If absent, ends the pause of GLOB or, if it has no line, those of all globs.
+-- The pause to store for GLOB, unless its previous one lasts as long. If absent, ends the pause of
+-- GLOB or, if it has no line, those of all globs; an empty GLOB then ends every pause.
 local PAUSE = ARGV[3]
 -- How long PAUSE lasts; -1 if it has no end.
 local TTL_MS = ARGV[4]
 
 -- The stored end time of a pause that has no end: 2^53 - 1.
 local NEVER = 9007199254740991
-local MAX_LINES = 16
+-- Equal to store::kMaxGlobPauses.
+local MAX_GLOBS = 16
 
+local time = redis.pcall('TIME')
 local now = tonumber(NOW_MS)
+if not is_error(time) then now = tonumber(time[1]) * 1000 + math.floor(tonumber(time[2]) / 1000) end
 
 local function end_after(ttl)
   return ttl < 0 and NEVER or now + ttl
@@ -47,17 +52,18 @@ local function describe(pause)
   return {ttl, pause.glob, pause.text:sub(1, MAX_HOLDER_BYTES)}
 end
 
--- Formats the sorted `pauses`. Beyond MAX_LINES, the pauses of globs that end first are dropped.
+-- Formats the sorted `pauses`. Those of globs beyond MAX_GLOBS have ended, and are dropped.
 local function format(pauses)
   local first = pauses[1].text
   local head, since = first:match('^(.*:)(.*)$')
   local lines = {head .. ('0'):rep(math.max(MAX_HOLDER_BYTES - #first, 0)) .. since}
 
-  local has_glob = false
-  for i, pause in ipairs(pauses) do
+  local has_glob, globs = false, 0
+  for _, pause in ipairs(pauses) do
     local ends = pause.ends > now and pause.ends or 0
+    if pause.glob ~= '' then globs = globs + 1 end
     has_glob = has_glob or ends > 0 and pause.glob ~= ''
-    if i <= MAX_LINES or pause.glob == '' then
+    if globs <= MAX_GLOBS or pause.glob == '' then
       lines[#lines + 1] = ('%.0f %s %s'):format(ends, pause.glob, pause.text)
     end
   end
@@ -70,39 +76,47 @@ if old and not is_pause(old) then return {HELD} end
 
 local pauses = old and parse(old) or {}
 local own
+local other_globs = 0
 for i, pause in ipairs(pauses) do
-  if pause.glob == GLOB then own = i end
-end
-
-local result = {PAUSE and OK or NOT_FOUND, {}}
-local ends_all_globs = not PAUSE and not own
-for i, pause in ipairs(pauses) do
-  local is_selected = GLOB == '' or i == own or ends_all_globs and pause.glob ~= ''
-  if is_selected and pause.ends > now then
-    result[1] = OK
-    result[#result + 1] = describe(pause)
-    pause.ends = 0
+  if pause.glob == GLOB then
+    own = i
+  elseif pause.glob ~= '' and pause.ends > now then
+    other_globs = other_globs + 1
   end
 end
+
+local result = {NOT_FOUND, {}}
 if PAUSE then
-  pauses[own or #pauses + 1] = {ends = end_after(tonumber(TTL_MS)), glob = GLOB, text = PAUSE}
+  if GLOB ~= '' and other_globs >= MAX_GLOBS then return {TOO_MANY_PAUSES} end
+  result[1] = OK
+
+  local earlier, ends = own and pauses[own], end_after(tonumber(TTL_MS))
+  if earlier and earlier.ends > now then result[3] = describe(earlier) end
+  if not earlier or earlier.ends < ends then
+    pauses[own or #pauses + 1] = {ends = ends, glob = GLOB, text = PAUSE}
+  end
+else
+  for i, pause in ipairs(pauses) do
+    local is_selected = GLOB == '' or i == own or not own and pause.glob ~= ''
+    if is_selected and pause.ends > now then
+      result[1] = OK
+      result[#result + 1] = describe(pause)
+      pause.ends = 0
+    end
+  end
 end
 
 table.sort(pauses, function(a, b)
   if a.ends == b.ends then return a.glob < b.glob end
   return a.ends > b.ends
 end)
--- format() drops these pauses.
-for i = MAX_LINES + 1, #pauses do
-  local pause = pauses[i]
-  if pause.glob ~= '' and pause.ends > now then result[#result + 1] = describe(pause) end
-end
 
 local longest = pauses[1]
 local ttl = longest and longest.ends - now or 0
 if ttl > 0 then result[2] = describe(longest) end
 if result[1] ~= OK then return result end
 
+-- Even an unchanged value is written, so that a repeated --pause waits for the replicas again.
 local reply
 if ttl <= 0 then
   reply = redis.pcall('DEL', TARGET_KEY)

@@ -65,7 +65,7 @@ TEST_CASE("--break does not end a pause") {
   const std::optional<std::string> value = server.get(kJobKey);
   const ProcessResult result = redlock(server, kBreak).run();
   CHECK_EXIT(result, exit_with(holder ? 0 : 75));
-  CHECK(contains(result.err, "use --resume when the job may start again"));
+  CHECK(contains(result.err, "--break does not end the pause: " + phrase::kPausedBy));
   CHECK((server.get(kJobKey) != value) == holder.has_value());
   CHECK_EXIT(redlock(server, {"job", "true"}).run(), exit_with(75));
 }

@@ -2,7 +2,6 @@
 #include <doctest/doctest.h>
 
 #include <algorithm>
-#include <ctime>
 #include <nlohmann/json.hpp>
 #include <string>
 #include <utility>
@@ -135,6 +134,7 @@ TEST_CASE("a pause by name keeps its end during the pause of a glob") {
     CHECK(lasts_hours(fleet.pause_of("job"), 1));
     CHECK(server.pttl(kJobPause) <= left + 1000);
 
+    fleet.run({"--resume", "job"});
     fleet.run({"--pause", "500ms", "job"});
     fleet.run({"--pause", freeze, "*"});
     sleep_for(milliseconds(600));
@@ -168,22 +168,79 @@ TEST_CASE("overlapping globs have separate pauses") {
     CHECK(contains(fleet.run({"--resume", "db *"}).out, "the pause set with '*' remains"));
     CHECK(lasts_hours(fleet.pause_of("db 1"), 1));
   }
-  SUBCASE("the same glob replaces its pause") {
-    fleet.run({"--pause", "2h", "db *"});
-    CHECK(lasts_hours(fleet.pause_of("db 1"), 2));
+  SUBCASE("the same glob extends its pause, but does not shorten it") {
+    CHECK(fleet.json({"--pause", "2h", "db *"})[0].at("changed") == false);
+    CHECK(lasts_hours(fleet.pause_of("db 1"), 8));
+    CHECK(fleet.json({"--pause", "9h", "db *"})[0].at("changed") == true);
+    CHECK(lasts_hours(fleet.pause_of("db 1"), 9));
   }
   SUBCASE("another glob, or a name, ends them all") {
     CHECK(fleet.run({"--resume", "*1"}).out == "db 1: resumed\nweb1: resumed\n");
     CHECK(fleet.run({"--resume", "web2"}).out == "web2: resumed\n");
     CHECK(fleet.names({"--list"}) == "");
   }
-  SUBCASE("their number is limited, but a pause by name is never dropped") {
-    fleet.run({"--pause", "1h", "web1"});
-    for (std::size_t stars = 1; stars <= 18; ++stars)
-      fleet.run({"-q", "--pause", "2h", "web1" + std::string(stars, '*')});
-    fleet.run({"--resume", "w?b1"});
-    CHECK(lasts_hours(fleet.pause_of("web1"), 1));
+}
+
+TEST_CASE("a pause by name leaves a freeze in force, in both keys, and outlasts its end") {
+  RedisServer server;
+  const GlobFleet fleet({"-r", server.url()}, {"job"});
+  for (const char* const freeze : {"2h", "inf"}) {
+    CAPTURE(freeze);
+    fleet.run({"--pause", freeze, "--note", "release", "*"});
+    fleet.run({"--pause", "1ms", "job"});
+    sleep_for(milliseconds(5));
+    CHECK_FALSE(fleet.starts("job"));
+
+    const ProcessResult paused = fleet.run({"--pause", "1h", "job"});
+    const std::vector<std::string> lines = lines_of(paused.out);
+    REQUIRE(lines.size() == 2);
+    CHECK(lines[0].ends_with(" (1h00m left)"));
+    CHECK(lines[1].starts_with("job: the pause set with '*' remains: "));
+    CHECK(paused.err == "");
+    for (const std::string& key : {kJobPause, kJobKey})
+      CHECK((server.pttl(key) == -1 || server.pttl(key) > kGlobHourMs));
+
+    fleet.run({"--resume", "*"});
+    CHECK(lasts_hours(fleet.pause_of("job"), 1));
+    CHECK(server.get(kJobKey) == server.get(kJobPause));
+    fleet.run({"--resume", "job"});
   }
+}
+
+TEST_CASE("beside an endless freeze, a pause by name ends by the clock of the server") {
+  const RedisServer server;
+  const GlobFleet fleet({"-r", server.url()}, {"job"});
+  fleet.run({"--pause", "inf", "*"});
+  const Launch slow_host =
+      redlock(server, {"--pause", "1h", "job"})
+          .under({"env", std::string("LD_PRELOAD=") + RR_CLOCK_AHEAD, "RR_AHEAD=-7200"});
+  CHECK_EXIT(slow_host.run(), exit_with(0));
+  fleet.run({"--resume", "*"});
+  CHECK(lasts_hours(fleet.pause_of("job"), 1));
+}
+
+TEST_CASE("a seventeenth pattern is refused until another has ended, and no pause is dropped") {
+  RedisServer server;
+  const GlobFleet fleet({"-r", server.url()}, {"job", "other"});
+  const auto glob = [](std::size_t stars) { return "j" + std::string(stars, '*'); };
+  fleet.run({"--pause", "3h", "job"});
+  for (std::size_t stars = 1; stars <= 16; ++stars) fleet.run({"--pause", "2h", glob(stars)});
+  const auto stored = server.get(kJobPause);
+  CHECK(std::ranges::count(stored.value(), '\n') == 17);
+
+  const ProcessResult refused = fleet.run({"--pause", "4h", "*"}, 78);
+  CHECK(contains(refused.err, "the maximum of 16 pauses by pattern"));
+  CHECK(contains(refused.err, "not confirmed for 1 of 2 jobs (job)"));
+  CHECK(server.get(kJobPause) == stored);
+  CHECK_FALSE(fleet.starts("other"));
+
+  fleet.run({"--pause", "5h", "job"});
+  fleet.run({"--pause", "6h", glob(16)});
+  CHECK(lasts_hours(fleet.pause_of("job"), 6));
+  fleet.run({"--resume", glob(1)});
+  fleet.run({"--pause", "7h", "*"});
+  CHECK(lasts_hours(fleet.pause_of("job"), 7));
+  CHECK(std::ranges::count(server.get(kJobPause).value(), '\n') == 17);
 }
 
 TEST_CASE("a glob matches every job with data, but no slot, forgotten job or scratch lock") {
@@ -229,14 +286,24 @@ TEST_CASE("--resume with a glob notifies the waiters") {
   CHECK_EXIT(waiter.wait(), exit_with(0));
 }
 
-TEST_CASE("a job whose name has a wildcard stays addressable") {
+TEST_CASE("a wildcard always makes a pattern, even if a job has that name") {
   const RedisServer server;
-  const GlobFleet fleet({"-r", server.url()}, {"a?", "ab"});
-  CHECK(contains(fleet.run({"--pause", "1h", "a?"}).err, "not used as a pattern"));
+  const GlobFleet fleet({"-r", server.url()}, {"*", "a?", "ab"});
+  CHECK(fleet.names({"--history", "*"}) == "* a? ab ");
+  CHECK(fleet.names({"--pause", "inf", "*"}) == "* a? ab ");
+  CHECK_FALSE(fleet.starts("ab"));
+  CHECK(fleet.names({"--resume", "*"}) == "* a? ab ");
+  CHECK(fleet.starts("ab"));
+}
+
+TEST_CASE("a job whose name has a wildcard is addressed with a backslash") {
+  const RedisServer server;
+  const GlobFleet fleet({"-r", server.url()}, {"a?", "ab", "a\\b"});
+  CHECK(fleet.json({"--history", "a\\?"}).at("runs").size() == 1);
+  CHECK(fleet.json({"--history", "a\\b"}).at("name") == "a\\b");
+  fleet.run({"--pause", "1h", "a\\?"});
   CHECK(fleet.names({"--list"}) == "a? ");
-  CHECK(fleet.names({"--pause", "2h", "a*"}) == "a? ab ");
-  CHECK(fleet.json({"--resume", "a?"}).at("resumed") == true);
-  CHECK(fleet.names({"--list"}) == "ab ");
+  CHECK(fleet.json({"--resume", "a\\?"}).at("resumed") == true);
 
   // Escaping gives a pause by name, also to a job that has not run.
   CHECK(fleet.json({"--pause", "1h", "a\\*"}).at("name") == "a*");
@@ -245,20 +312,6 @@ TEST_CASE("a job whose name has a wildcard stays addressable") {
   for (const char* const glob : {"*", "a*"}) fleet.run({"--resume", glob});
   CHECK(fleet.names({"--list"}) == "a* ");
   CHECK(fleet.run({"--resume", "a\\*"}).out == "a*: resumed\n");
-}
-
-TEST_CASE(
-    "a name with a wildcard remains a name after its history has expired, but not after --forget") {
-  RedisServer server;
-  const GlobFleet fleet({"-r", server.url()}, {"reports"});
-  // The counter is the time of the last run, in ms.
-  server.set("{lock:report?}:fence", std::to_string((std::time(nullptr) - 100L * 86'400) * 1000));
-  fleet.run({"--pause", "1h", "report?"});
-  CHECK(fleet.names({"--list"}) == "report? ");
-  fleet.run({"--resume", "report?"});
-  CHECK(fleet.names({"--list"}) == "");
-  fleet.run({"--forget", "--yes", "report?"});
-  CHECK(fleet.names({"--pause", "1h", "report?"}) == "reports ");
 }
 
 TEST_CASE("a glob requires SCAN in addition to the minimum permissions") {

@@ -108,13 +108,48 @@ TEST_CASE("waiters keep their order during a pause, and --resume notifies them")
   CHECK(job.starts() == "0;1;2;3;4;");
 }
 
-TEST_CASE("a new pause replaces the previous one, and a waiter starts when it expires") {
+TEST_CASE("a waiter starts when the pause expires") {
   const RedisServer server;
   const OnceJob job(server);
-  CHECK_EXIT(job.manage({"--pause", "1h"}), exit_with(0));
-  CHECK(contains(job.manage({"--pause", "2h"}).err, "replaces an earlier pause"));
-  CHECK(contains(job.manage({"--pause", "300ms"}).err, "shortens an earlier pause"));
+  CHECK_EXIT(job.manage({"--pause", "300ms"}), exit_with(0));
   CHECK_EXIT(job.launch({"-w", "1m"}).run(), exit_with(0));
+}
+
+TEST_CASE("--pause extends the pause by name, but never shortens it, in either key") {
+  RedisServer server;
+  const OnceJob job(server);
+  CHECK_EXIT(job.manage({"--pause", "1h"}), exit_with(0));
+  const ProcessResult extended = job.manage({"--pause", "2h", "--note", "restore"});
+  CHECK(extended.out.starts_with("job: " + phrase::kPausedBy));
+  CHECK(contains(extended.err, "this extends an earlier pause"));
+
+  const ProcessResult shorter = job.manage({"--pause", "1ms"});
+  CHECK_EXIT(shorter, exit_with(0));
+  CHECK(shorter.out.starts_with("job: the pause set by name remains: " + phrase::kPausedBy));
+  CHECK(shorter.out.ends_with("; note: restore\n"));
+  CHECK(lines_of(shorter.out).size() == 1);
+  for (const std::string& key : {kJobPause, kJobKey}) CHECK(server.pttl(key) > 3'600'000);
+
+  CHECK_EXIT(job.manage({"--pause", "inf", "--note", "first"}), exit_with(0));
+  for (const char* const duration : {"5m", "inf"}) {
+    const auto result = nlohmann::json::parse(job.manage({"--json", "--pause", duration}).out);
+    CHECK(result.at("changed") == false);
+    CHECK(result.at("pause").at("note") == "first");
+  }
+  for (const std::string& key : {kJobPause, kJobKey}) CHECK(server.pttl(key) == -1);
+  check_paused(job.run("x"));
+}
+
+TEST_CASE("--pause reports a longer pause that a failed server may confirm, but no stale one") {
+  Quorum quorum(3);
+  const OnceJob job(quorum.arguments());
+  CHECK_EXIT(OnceJob(quorum[0]).manage({"--pause", "inf"}), exit_with(0));
+  const ProcessResult stale = job.manage({"--pause", "1h"});
+  CHECK(stale.out.starts_with("job: " + phrase::kPausedBy));
+  CHECK_FALSE(contains(stale.err, "does not shorten"));
+
+  quorum[2].kill9();
+  CHECK(job.manage({"--pause", "2h"}).out.ends_with(" until --resume\n"));
 }
 
 TEST_CASE("--pause and --resume leave a cooldown or another program's lock unchanged") {

@@ -1,5 +1,5 @@
 // --pause, --resume, --break and --forget print an error, even with -q, if they affect another
-// person's pause, an alarm or an unknown name. Ordinary use prints nothing.
+// person's pause, a scheduled time or an unknown name. Ordinary use prints nothing.
 #include <doctest/doctest.h>
 
 #include <nlohmann/json.hpp>
@@ -177,13 +177,12 @@ TEST_CASE("a missed time stays in the history after any pause") {
     Fleet fleet(servers);
     fleet.cron("job");
     fleet.time.advance_to(2 * kDay - kHour);
-    const bool acknowledges = operand == "job";
-    CHECK(fleet.errors({"--pause", "2h", operand}).size() == (acknowledges ? 1 : 0));
+    fleet.run_silently({"--pause", "2h", operand});
     CHECK(fleet.ranges("job", "missed") == Lines{"2030-01-08T02:30:00Z x1"});
     fleet.time.advance_to(2 * kDay + 1);
     fleet.run_silently({"--schedule", kDaily, "job", "true"}, kBob, 75);
     fleet.time.advance_to(2 * kDay + 2 * kHour);
-    CHECK(fleet.time.monitor() == exit_with(acknowledges ? 0 : 1));
+    CHECK(fleet.time.monitor() == exit_with(1));
 
     fleet.time.advance_to(3 * kDay + 1);
     fleet.cron("job");
@@ -218,48 +217,43 @@ TEST_CASE(
       75);
 }
 
-TEST_CASE("--pause says whose pause it shortens or replaces") {
+TEST_CASE("--pause says whose pause it extends or does not shorten") {
   Fleet fleet(one_or_three());
   for (const char* const name : {"a", "b"}) fleet.cron(name);
   fleet.run_silently({"--pause", "8h", "*", "--note", "incident"}, kBob);
-  const std::string shortened = fleet.error({"--pause", "10m", "*"});
-  CHECK(contains(shortened,
-                 "*: this shortens an earlier pause, set with '*', for 2 of 2 jobs (a, b): " +
-                     phrase::kPausedBy + "bob on db1 until 2030-01-07 10:30:"));
-  CHECK(shortened.ends_with("; note: incident"));
-  CHECK(fleet.time.history("a")["pause"]["user"] == "alice");
+  const std::string kept = fleet.error({"--pause", "10m", "*"});
+  CHECK(
+      kept.starts_with("redlock-run: this does not shorten an earlier pause, set with '*', for 2 "
+                       "of 2 jobs (a, b): " +
+                       phrase::kPausedBy + "bob on db1 until 2030-01-07 10:30:"));
+  CHECK(kept.ends_with("; note: incident"));
+  CHECK(fleet.time.history("a")["pause"]["user"] == "bob");
 
   // Another user on the same host counts as another person, and so does the same user elsewhere.
-  CHECK(contains(fleet.error({"--pause", "1h", "a"}, {"carol", "web1"}),
-                 "a: this replaces an earlier pause, set with '*': " + phrase::kPausedBy +
-                     "alice on web1 until"));
-  CHECK(
-      contains(fleet.error({"--pause", "inf", "a"}, {"carol", "web2"}),
-               "a: this replaces an earlier pause: " + phrase::kPausedBy + "carol on web1 until "));
-  // Two scripts may share one account, so a shorter pause is reported even to the same person.
+  fleet.run_silently({"--pause", "1h", "a"});
+  CHECK(contains(fleet.error({"--pause", "2h", "a"}, {"carol", "web1"}),
+                 "a: this extends an earlier pause: " + phrase::kPausedBy + "alice on web1 until"));
+  CHECK(contains(fleet.error({"--pause", "inf", "a"}, {"carol", "web2"}),
+                 "a: this extends an earlier pause: " + phrase::kPausedBy + "carol on web1 until"));
+  // The job stays paused for longer than requested, so this is reported even to the same person.
   CHECK(fleet.error({"--pause", "1h", "a"}, {"carol", "web2"}) ==
-        "redlock-run: a: this shortens an earlier pause: " + phrase::kPausedBy +
+        "redlock-run: a: this does not shorten an earlier pause: " + phrase::kPausedBy +
             "carol on web2 until --resume");
 }
 
-TEST_CASE("--pause NAME and --resume NAME report each of the pauses that they remove") {
-  const std::size_t servers = one_or_three();
-  for (const Args& command : {Args{"--pause", "2h", "db-main"}, Args{"--resume", "db-main"}}) {
-    Fleet fleet(servers);
-    fleet.cron("db-main");
-    fleet.run_silently({"--pause", "inf", "db-*"}, kBob);
-    fleet.run_silently({"--pause", "1h", "*-main"}, {"carol", "web2"});
-    fleet.run_silently({"--pause", "1h", "*"});
-    const Lines errors = fleet.errors(command);
-    REQUIRE(errors.size() == 2);
-    const bool resumes = command[0] == "--resume";
-    CHECK(contains(errors[0], resumes ? "this ends an earlier pause" : "this shortens an"));
-    CHECK(errors[0].ends_with(", set with 'db-*': " + phrase::kPausedBy +
-                              "bob on db1 until --resume"));
-    CHECK(contains(errors[1], resumes ? "this ends an earlier pause" : "this replaces an"));
-    CHECK(
-        contains(errors[1], ", set with '*-main': " + phrase::kPausedBy + "carol on web2 until "));
-  }
+TEST_CASE("--resume NAME reports each pause of others that it ends; --pause NAME ends none") {
+  Fleet fleet(one_or_three());
+  fleet.cron("db-main");
+  fleet.run_silently({"--pause", "inf", "db-*"}, kBob);
+  fleet.run_silently({"--pause", "1h", "*-main"}, {"carol", "web2"});
+  fleet.run_silently({"--pause", "1h", "*"});
+  fleet.run_silently({"--pause", "2h", "db-main"});
+
+  const Lines errors = fleet.errors({"--resume", "db-main"});
+  REQUIRE(errors.size() == 2);
+  const std::string ends = "redlock-run: db-main: this ends an earlier pause, set with ";
+  CHECK(errors[0] == ends + "'db-*': " + phrase::kPausedBy + "bob on db1 until --resume");
+  CHECK(errors[1].starts_with(ends + "'*-main': " + phrase::kPausedBy + "carol on web2 until "));
 }
 
 TEST_CASE("--resume GLOB says whose pause it ends after its own has expired") {
@@ -271,7 +265,7 @@ TEST_CASE("--resume GLOB says whose pause it ends after its own has expired") {
     fleet.time.advance_to(kHour);
     fleet.run_silently({"--pause", "inf", "billing-*"}, other);
     CHECK(fleet.error({"--resume", "*"}) ==
-          "redlock-run: *: this ends an earlier pause, set with 'billing-*', for 2 of 3 jobs "
+          "redlock-run: this ends an earlier pause, set with 'billing-*', for 2 of 3 jobs "
           "(billing-a, billing-b): " +
               phrase::kPausedBy + other.user + " on " + other.host + " until --resume");
     fleet.run_silently({"billing-a", "true"});
@@ -454,19 +448,9 @@ TEST_CASE("a cron line that waits reports each pause twice a day, on one host") 
   CHECK_FALSE(is_reported(kAlice));
   fleet.time.advance_to(13 * kHour);
   CHECK(is_reported(kBob));
+  fleet.run_silently({"--resume", "job"});
   fleet.run_silently({"--pause", "inf", "job"});
   CHECK(is_reported(kAlice));
-}
-
-TEST_CASE("a seventeenth pattern says whose pause it displaces") {
-  Fleet fleet(1);
-  fleet.cron("job");
-  std::string glob = "*";
-  fleet.run_silently({"--pause", "1h", glob}, kBob);
-  for (int i = 0; i < 15; ++i) fleet.run_silently({"--pause", "2h", glob += '*'});
-  const std::string error = fleet.error({"--pause", "2h", "j*"});
-  CHECK(contains(error, "this replaces an earlier pause, set with '*'"));
-  CHECK(contains(error, phrase::kPausedBy + "bob on db1"));
 }
 
 }  // namespace

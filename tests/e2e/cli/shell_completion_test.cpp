@@ -256,7 +256,7 @@ TEST_CASE("all known jobs are completed, but only held locks for --break") {
     shell.home().write(
         "real", "#!/bin/sh\n'" + binary() + "' -r " + server.url() + " \"$@\"\nexit 69\n", 0755);
     for (const std::string action :
-         {"--status", "--history", "--pause=1h", "--resume", "--forget", "-n"})
+         {"--status", "--history", "--pause=1h", "--resume", "--acknowledge", "--forget", "-n"})
       CHECK(shell.completions(action + " pg") == bracketed({action}) + all);
     CHECK(shell.completions("--break pg") == "[--break][pg-foreign][pg-held]");
     CHECK(shell.submit("--status pg-h\t") == "[--status][pg-held]");

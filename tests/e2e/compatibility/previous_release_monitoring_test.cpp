@@ -139,7 +139,7 @@ TEST_CASE("both versions together send one mail for each hang") {
   }
 }
 
-TEST_CASE("--overdue of both versions agrees after --pause and --resume of this version") {
+TEST_CASE("--overdue of both versions agrees after --pause, --resume and --acknowledge") {
   SKIP_UNLESS(has_previous_release());
   for (const std::string argument : {"*", "job"}) {
     // The job has succeeded, has failed, or has missed a time before the pause.
@@ -163,14 +163,50 @@ TEST_CASE("--overdue of both versions agrees after --pause and --resume of this 
       time.advance_to(3 * kDay + kHour);
       CHECK_EXIT(time.run({"--resume", argument}), exit_with(0));
       time.advance_to(3 * kDay + 2 * kHour);
-      // Only a pause by name acknowledges an earlier problem.
-      check_both(before == "success" || argument == "job" ? 0 : 1);
+      check_both(before == "success" ? 0 : 1);
+      CHECK_EXIT(time.run({"--acknowledge", "job"}), exit_with(0));
+      check_both(0);
       time.advance_to(4 * kDay + kHour);
       check_both(1);
       CHECK_EXIT(time.run(daily("job", "true")), exit_with(0));
       check_both(0);
     }
   }
+}
+
+TEST_CASE("an acknowledgment of the previous release stays valid, also after a pause") {
+  SKIP_UNLESS(has_previous_release());
+  RedisServer server;
+  VirtualTime time(server);
+  CHECK_EXIT(time.run(daily("job", "false")), exit_with(1));
+  time.advance_to(kHour);
+  CHECK_EXIT(time.launch({"--pause", "1s", "job"}, program_of(Version::previous)).run(),
+             exit_with(0));
+  time.advance_to(2 * kHour);
+  CHECK_EXIT(time.run({"--pause", "1m", "job"}), exit_with(0));
+  CHECK(time.run({"--acknowledge", "job"}).out == "job: nothing to acknowledge\n");
+  CHECK(time.monitor() == exit_with(0));
+}
+
+TEST_CASE("runs of the previous release honor a pause by name and a freeze beside it") {
+  SKIP_UNLESS(has_previous_release());
+  RedisServer server;
+  VirtualTime time(server);
+  const auto old_run = [&time] {
+    return time.launch({"job", "true"}, program_of(Version::previous)).run();
+  };
+  CHECK_EXIT(old_run(), exit_with(0));
+  CHECK_EXIT(time.run({"--pause", "inf", "*"}), exit_with(0));
+  CHECK_EXIT(time.run({"--pause", "5m", "job"}), exit_with(0));
+  time.advance_to(kHour);
+  CHECK_REFUSED(old_run());
+
+  CHECK_EXIT(time.run({"--pause", "2h", "job"}), exit_with(0));
+  CHECK_EXIT(time.launch({"--resume", "*"}, program_of(Version::previous)).run(), exit_with(0));
+  time.advance_to(2 * kHour);
+  CHECK_REFUSED(old_run());
+  time.advance_to(4 * kHour);
+  CHECK_EXIT(old_run(), exit_with(0));
 }
 
 }  // namespace

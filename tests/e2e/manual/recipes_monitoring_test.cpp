@@ -94,7 +94,8 @@ TEST_CASE("monitoring: cron and Prometheus report an overdue job until it is pau
   CHECK_EXIT(host.shell(run_due_earlier() + "healthy true").run(), exit_with(0));
   for (const char* name : {"report", "paused"})
     CHECK_EXIT(host.shell(run_due_earlier() + name + " false").run(), exit_with(1));
-  CHECK_EXIT(host.shell("redlock-run --pause 1h paused").run(), exit_with(0));
+  CHECK_EXIT(host.shell("redlock-run --pause 1h paused && redlock-run --acknowledge paused").run(),
+             exit_with(0));
   const ProcessResult overdue = check.run();
   CHECK_EXIT(overdue, exit_with(1));
   CHECK(overdue.out.starts_with("report: " + phrase::kOverdueBy));

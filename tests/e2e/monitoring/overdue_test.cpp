@@ -73,6 +73,8 @@ void check_reports_stopped_job(VirtualTime time) {
         "monthly: not overdue; due 2030-02-07 02:30:00\n");
 
   CHECK_EXIT(time.run({"--pause", "2d", "backup"}), exit_with(0));
+  CHECK(time.monitor() == exit_with(1));
+  CHECK_EXIT(time.run({"--acknowledge", "backup"}), exit_with(0));
   CHECK(time.monitor() == exit_with(0));
   time.advance_to(3 * kDay + kHour);
   CHECK(time.history("backup")["due"] == "2030-01-11T02:30:00Z");
@@ -240,17 +242,19 @@ TEST_CASE("a pause that waits for a hung server does not acknowledge a failure i
   CHECK(time.monitor() == exit_with(1));
 }
 
-TEST_CASE("only a pause by name acknowledges a failure, and later pauses do not revive it") {
+TEST_CASE("no pause acknowledges a failure, and later pauses do not revive one") {
   Quorum quorum(3);
   quorum[0].kill9();
   VirtualTime time(quorum.arguments(), {&quorum[1], &quorum[2]});
   // The lock is retained, but that run has ended.
   CHECK_EXIT(time.run({"--min-hold", "1d", "--schedule", kDaily, "job", "false"}), exit_with(1));
   time.advance_to(kHour);
-  CHECK_EXIT(time.run({"--pause", "1m", "*"}), exit_with(0));
-  CHECK_EXIT(time.run({"--resume", "job"}), exit_with(0));
-  CHECK(time.monitor() == exit_with(1));
-  CHECK_EXIT(time.run({"-q", "--pause", "1m", "job"}), exit_with(0));
+  for (const char* const operand : {"*", "job"}) {
+    CHECK_EXIT(time.run({"--pause", "1m", operand}), exit_with(0));
+    CHECK_EXIT(time.run({"--resume", "job"}), exit_with(0));
+    CHECK(time.monitor() == exit_with(1));
+  }
+  CHECK_EXIT(time.run({"--acknowledge", "job"}), exit_with(0));
   time.advance_to(2 * kHour);
   CHECK(time.monitor() == exit_with(0));
   CHECK_EXIT(time.run({"--pause", "1m", "*"}), exit_with(0));
@@ -368,59 +372,6 @@ TEST_CASE("an alarm lasts during and after a pause by pattern that refuses a run
   });
 }
 
-TEST_CASE("--pause NAME prints the failure or miss that it acknowledges, once and even with -q") {
-  on_each_quorum([](VirtualTime time) {
-    for (const char* const name : {"failed", "missed", "healthy"}) cron(time, name);
-    time.advance_to(kDay + 1);
-    cron(time, "failed", kDaily, 3);
-    cron(time, "healthy");
-    // No check has reported anything yet, because the tolerance has not passed.
-    time.advance_to(kDay + 5 * kMinute);
-    const std::string text =
-        "this pause acknowledges that the job has not succeeded for 2030-01-08 02:30:00, so "
-        "--overdue no longer reports that; " +
-        phrase::kLastRun;
-    const ProcessResult failed = time.run({"-q", "--pause", "10m", "failed"});
-    CHECK_EXIT(failed, exit_with(0));
-    CHECK(failed.err.starts_with("redlock-run: failed: " + text + "2030-01-08 02:30:"));
-    CHECK(failed.err.ends_with(": " + phrase::kExitStatus + "3\n"));
-    const ProcessResult missed = time.run({"-q", "--json", "--pause", "10m", "missed"});
-    CHECK_EXIT(missed, exit_with(0));
-    CHECK(Json::parse(missed.err).at("level") == "error");
-    CHECK(contains(missed.err, text + "2030-01-07 02:30:"));
-    for (const char* const name : {"failed", "missed", "healthy"}) {
-      CHECK(time.run({"-q", "--pause", "10m", name}).err == "");
-      CHECK_EXIT(time.run({"--resume", name}), exit_with(0));
-    }
-    time.advance_to(kDay + kHour);
-    CHECK(time.monitor() == exit_with(0));
-    time.advance_to(2 * kDay + kHour);
-    CHECK(lines_in(time.run({"-q", "--history", "--overdue", "15m"}).out).size() == 3);
-  });
-}
-
-TEST_CASE("--pause NAME does not end an alarm that a manual run has suspended") {
-  for (const bool has_failed : {false, true}) {
-    CAPTURE(has_failed);
-    RedisServer server;
-    VirtualTime time(server);
-    cron(time, "job");
-    time.advance_to(kDay + 1);
-    if (has_failed) cron(time, "job", kDaily, 3);
-    time.advance_to(kDay + kHour);
-    Run manual = time.launch({"--ttl", "10m", "job", "-c", "echo on; sleep 600"}).start();
-    manual.run_until([&manual] { return !manual.out().empty(); });
-    const ProcessResult paused = time.run({"-q", "--pause", "1m", "job"});
-    CHECK_EXIT(paused, exit_with(0));
-    CHECK(paused.err == "");
-    manual.signal(SIGTERM);
-    manual.wait();
-    time.advance_to(kDay + 2 * kHour);
-    CHECK(time.monitor() == exit_with(1));
-    CHECK(time.history("job")["due"] == "2030-01-08T02:30:00Z");
-  }
-}
-
 TEST_CASE("a job that is resumed early is due at its next time") {
   RedisServer server;
   VirtualTime time(server);
@@ -463,7 +414,7 @@ TEST_CASE("--history NAME and --status show the schedule, the next run and the m
   CHECK(lines[6] == "missed 2030-01-08 02:30:00");
   CHECK(time.run({"--status", "job"})
             .out.ends_with("job: " + lines[4] + "\njob: " + lines[5] + "\n"));
-  CHECK(time.run({"--history"}).out.ends_with("  ok; " + phrase::kOverdueBy + "2d01h\n"));
+  CHECK(contains(time.run({"--history"}).out, "\njob   missed  3d ago "));
   for (const char* const action : {"--history", "--status"}) {
     const Json job = Json::parse(time.run({"--json", action, "job"}).out);
     CHECK(job["job_state"] == "missed");
@@ -482,7 +433,7 @@ TEST_CASE("a yearly job stays listed after its history has expired") {
   cron(time, "yearly", "30 2 7 1 *");
   time.advance_to(364 * kDay);
   CHECK(time.monitor() == exit_with(0));
-  CHECK(contains(time.run({"--history"}).out, "yearly  2030-01-07 02:30:"));
+  CHECK(contains(time.run({"--history"}).out, "yearly  ok     36"));
   CHECK(time.history("yearly")["job_state"] == "ok");
   CHECK(time.history("yearly")["last_success"].get<std::string>().starts_with("2030-01-07T02:30"));
   time.advance_to(365 * kDay + kHour);
@@ -591,6 +542,30 @@ std::string overview(const VirtualTime& time, const std::string& no_color) {
   shown += terminal.shown();
   std::erase(shown, '\r');
   return shown;
+}
+
+TEST_CASE("in a pipe, the overview has the same columns, and one complete line for each job") {
+  RedisServer server;
+  VirtualTime time(server);
+  const std::string long_name = "billing/" + std::string(100, 'x');
+  time.host = "worker-" + std::string(40, 'h') + ".example.com";
+  cron(time, "backup");
+  cron(time, long_name, "30 2 7 * *", 1);
+  cron(time, "poll", "30 2 7 * *");
+  time.advance_to(2 * kDay + kHour);
+
+  const std::vector<std::string> lines =
+      lines_in(time.launch({"--history"}).env("TERM", "xterm").env("COLUMNS", "80").run().out);
+  REQUIRE(lines.size() == 4);
+  const auto name_cell = [&](std::string name) {
+    name.resize(long_name.size() + 2, ' ');
+    return name;
+  };
+  CHECK(lines[0] == name_cell("NAME") + "STATE   LAST RUN  TOOK  NEXT    HOST");
+  CHECK(lines[1].starts_with(name_cell("backup") + "missed  2d ago "));
+  CHECK(lines[2].starts_with(name_cell(long_name) + "failed  2d ago "));
+  CHECK(lines[3].starts_with(name_cell("poll") + "ok      2d ago "));
+  CHECK(lines[3].ends_with("  " + time.host));
 }
 
 TEST_CASE("the overview fits a terminal, and shows problems in colour") {

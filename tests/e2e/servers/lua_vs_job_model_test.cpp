@@ -38,6 +38,8 @@ local function call(command, ...)
   local key, value, _, ttl = ...
   if command == 'PTTL' and real.call('EXISTS', key) == 1 then
     return (tonumber(real.call('HGET', 'expiry', key)) or now - 1) - now
+  elseif command == 'TIME' then
+    return {err = 'NOPERM'}
   elseif command == 'PEXPIRE' then
     return real.call('HSET', 'expiry', key, ('%.0f'):format(now + value))
   elseif command == 'SET' then
@@ -72,7 +74,7 @@ std::string describe(const store::Marks& marks) {
     for (const auto& [begin, end] : marks.pauses->periods)
       text += fmt::format(" {}-{}", to_unix(begin), to_unix(end));
   }
-  if (const std::optional<store::Acknowledgement>& acknowledged = marks.acknowledged)
+  if (const std::optional<store::Acknowledgment>& acknowledged = marks.acknowledged)
     text += fmt::format("\nacknowledged {} {}", to_unix(acknowledged->failures),
                         to_unix(acknowledged->misses));
   return text;

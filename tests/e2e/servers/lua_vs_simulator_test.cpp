@@ -48,6 +48,8 @@ local function call(command, key, value, ...)
   if command == 'INFO' then
     local uptime = 'uptime_in_seconds:' .. real.call('GET', 'uptime')
     return (real.call('INFO', key):gsub('uptime_in_seconds:%d+', uptime))
+  elseif command == 'TIME' then
+    return real.call('TIME')
   elseif command == 'PTTL' then
     return tonumber(real.call('HGET', 'ttl', key)) or real.call('PTTL', key)
   elseif command == 'PEXPIRE' then

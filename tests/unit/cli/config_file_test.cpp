@@ -109,7 +109,7 @@ TEST_CASE_FIXTURE(Fixture, "a trailing comment is removed where it is unambiguou
 }
 
 TEST_CASE_FIXTURE(Fixture, "the file cannot select or confirm an action") {
-  for (const std::string key : {"pause", "resume", "forget", "break", "yes"}) {
+  for (const std::string key : {"pause", "resume", "acknowledge", "forget", "break", "yes"}) {
     CHECK(usage_error(key + " = 1").ends_with("valid only on the command line"));
   }
 }

@@ -263,7 +263,7 @@ TEST_CASE("the recommended TTL is the shortest that is accepted") {
 TEST_CASE("the variable of an option that belongs on the command line is a usage error") {
   for (const std::string name :
        {"SCHEDULE", "ONCE_FOR", "ATTEMPTS", "MAX_DELAY", "STATUS", "LIST", "HISTORY", "OVERDUE",
-        "WITHIN", "REMIND", "BREAK", "PAUSE", "RESUME", "FORGET", "YES", "CHECK"}) {
+        "WITHIN", "REMIND", "BREAK", "PAUSE", "RESUME", "ACKNOWLEDGE", "FORGET", "YES", "CHECK"}) {
     const std::string variable = "REDLOCK_RUN_" + name;
     CAPTURE(variable);
     for (const Words& args : {Words{"job"}, Words{"job", "true"}}) {

@@ -31,12 +31,12 @@ struct DueRules {
   Time first_time = 0;
   /// When the last success has ended.
   Time last_success = 0;
-  /// The runs with an occurrence that have failed since the last pause by name.
+  /// The runs with an occurrence that have failed since the last acknowledgment.
   std::vector<Run> failures = {};
   std::optional<Run> lock_holder = {};
   /// The end of each pause, by its beginning. They do not overlap.
   std::map<Time, Time> pauses = {};
-  /// When the last pause by name was set.
+  /// When the job was last acknowledged.
   Time acknowledged = 0;
 
   Time due() const {
@@ -62,7 +62,7 @@ struct DueRules {
     return later != pauses.begin() && time <= std::prev(later)->second;
   }
 
-  /// Rule 4, for a pause by name at `now`, if the job is due by then.
+  /// Rule 4, for an acknowledgment at `now`, if the job is due by then.
   void acknowledge(Time now) {
     acknowledged = now;
     failures.clear();

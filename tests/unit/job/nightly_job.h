@@ -63,6 +63,7 @@ class Nightly {
   void pause(Time start, Time end) { execute({"*", start, end}); }
   void pause_by_name(Time start, Time end) { execute({"", start, end}); }
   void resume(Time now) { execute({"*", now}); }
+  void acknowledge(Time now) { test::acknowledge(at(now), server); }
   /// A pause by version 1.0.0, which writes no mark.
   void pause_without_mark(Time start, Time end) { server.pause("", start, end); }
 

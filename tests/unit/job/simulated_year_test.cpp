@@ -376,7 +376,7 @@ class World {
 
   void cause_incident() {
     const Time span = some_periods(4);
-    const Time choice = dice_.between(0, 17);
+    const Time choice = dice_.between(0, 18);
     note(fmt::format("incident {} of {} s", choice, span));
     watched_until_ = now_ + std::min(span + (3 * period_), 40 * period_) + kTolerance;
     if (choice <= 1) stopped_until_ = now_ + span;
@@ -390,7 +390,8 @@ class World {
     if (choice == 9 || choice == 10) start_without_schedule("");
     if (choice == 11) start_without_schedule(fmt::format("v{}", run_count_));
     if (choice == 12 || choice == 13) pause(0, span);
-    if (choice >= 14) pause(dice_.one_in(3) ? 2 : 1, span);
+    if (choice == 13 || choice == 18) acknowledge();
+    if (choice >= 14 && choice <= 17) pause(dice_.one_in(3) ? 2 : 1, span);
     add(now_, Step::check);
     Time next = now_ + some_periods(dice_.one_in(2) ? 1 : 3);
     if (dice_.one_in(period_ < kDay ? 8 : 12))
@@ -462,6 +463,19 @@ class World {
     if (servers_.front().pause_end() != test::kEndless) add(pause_end(), Step::check);
   }
 
+  void acknowledge() {
+    const Job job = read();
+    for (StoredJob& server : reachable_servers()) test::acknowledge(job, server);
+    note("acknowledge");
+
+    // Only a time that is due is acknowledged. Cases (a) to (e) can change whether there is one.
+    const bool may_be_due = !is_schedule_stored_ || strictest_.due() <= now_;
+    const bool must_be_due = is_schedule_stored_ && most_lenient_.due() <= now_;
+    if (truth_.due() <= now_) truth_.acknowledge(now_);
+    if (may_be_due) most_lenient_.acknowledge(now_);
+    if (must_be_due) strictest_.acknowledge(now_);
+  }
+
   // The oracles.
 
   template <class Event>
@@ -482,14 +496,12 @@ class World {
     if (has_mark) strictest_.pauses[paused_since_] = pause_end();
     if (!has_mark || pause_version_ != Version::current)
       most_lenient_.acknowledged = last_old_pause_ = now_;
-    if (!command.glob.empty() || command.resumes()) return;
-    // Only a time that is due is acknowledged. Cases (a) to (e) can change whether there is one.
-    const bool may_be_due = !is_schedule_stored_ || strictest_.due() <= now_;
-    const bool must_be_due = is_schedule_stored_ && most_lenient_.due() <= now_;
-    const bool is_old = pause_version_ != Version::current;
+
+    // In the old versions, a pause by name is also an acknowledgment.
+    if (!command.glob.empty() || command.resumes() || pause_version_ == Version::current) return;
     if (truth_.due() <= now_) truth_.acknowledge(now_);
-    if (may_be_due || is_old) most_lenient_.acknowledge(now_);
-    if (has_mark && (must_be_due || is_old)) strictest_.acknowledge(now_);
+    most_lenient_.acknowledge(now_);
+    if (has_mark) strictest_.acknowledge(now_);
   }
 
   /// Tells the oracles that a run for `time` has stored the current schedule.

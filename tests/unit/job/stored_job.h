@@ -101,14 +101,14 @@ class StoredJob {
 
   /// --pause until `end`, which may be kEndless. `glob` is empty for a pause by name.
   void pause(const std::string& glob, std::int64_t now, std::int64_t end) {
-    end_pauses(glob, now, /*ends_all_globs=*/false);
-    pauses_[glob] = {now, end};
+    if (now >= pause_end()) pauses_.clear();
+    if (end > pauses_[glob].end) pauses_[glob] = {now, end};
     drop_ended_globs(now);
   }
 
   /// --resume. Returns whether it has ended a pause.
   bool resume(const std::string& glob, std::int64_t now) {
-    if (!end_pauses(glob, now, /*ends_all_globs=*/!pauses_.contains(glob))) return false;
+    if (!end_pauses(glob, now)) return false;
     drop_ended_globs(now);
     return true;
   }
@@ -302,8 +302,9 @@ class StoredJob {
   }
 
   /// Ends the pauses that `glob` selects. Returns whether there was one.
-  bool end_pauses(const std::string& glob, std::int64_t now, bool ends_all_globs) {
+  bool end_pauses(const std::string& glob, std::int64_t now) {
     if (now >= pause_end()) pauses_.clear();
+    const bool ends_all_globs = !pauses_.contains(glob);
     bool has_ended = false;
     for (auto& [its_glob, pause] : pauses_) {
       const bool is_selected =

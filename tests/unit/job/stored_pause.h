@@ -1,4 +1,5 @@
-// Executes --pause and --resume on models of the servers. The program decides the marks.
+// Executes --pause, --resume and --acknowledge on models of the servers. The program decides the
+// marks.
 #pragma once
 
 #include <cstdint>
@@ -6,6 +7,7 @@
 #include <vector>
 
 #include "admin/pause.h"
+#include "job/acknowledgment.h"
 #include "support/wall_time.h"
 #include "unit/job/stored_job.h"
 
@@ -40,8 +42,8 @@ struct PauseCommand {
 
   void execute(StoredJob& server, const admin::PauseTarget& target) const {
     if (!change_key(server)) return;
-    for (const redis::Command& mark : target.mark_commands(from_unix(now), server.pause_left(now)))
-      server.set_mark(mark, now);
+    if (const auto mark = target.mark_command(from_unix(now), server.pause_left(now)))
+      server.set_mark(*mark, now);
   }
 
   /// As version 1.1.0 does for a job that has a record and is not running, and for a pattern only
@@ -55,5 +57,11 @@ struct PauseCommand {
     if (glob.empty() && !resumes()) server.set_mark({"acknowledged", time, time}, now);
   }
 };
+
+/// --acknowledge for `job`, which has just been read.
+inline void acknowledge(const job::Job& job, StoredJob& server) {
+  if (const auto mark = job::acknowledgment_of(job, job.now))
+    server.set_mark(store::acknowledge_command(job.key, *mark), to_unix(job.now));
+}
 
 }  // namespace redlock::test

@@ -153,7 +153,7 @@ void check_marks(const Marks& marks) {
   CHECK(marks.paused.value().time == from_unix(1798331873));
   CHECK(marks.paused.value().details.schedule == "30 1 * * *");
   CHECK(marks.acknowledged ==
-        Acknowledgement{.failures = from_unix(1798331871), .misses = from_unix(1798331872)});
+        Acknowledgment{.failures = from_unix(1798331871), .misses = from_unix(1798331872)});
   CHECK(marks.schedule.value().first_time == from_unix(1798331868));
   CHECK(marks.schedule.value().details.schedule == "30 1 * * 0");
 }

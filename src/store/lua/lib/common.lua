@@ -11,6 +11,7 @@ local INVALID_RECORD = -7
 local INVALID_ARCHIVE = -8
 local SHARED_RECORD = -9
 local NOT_RECORDED = -10
+local TOO_MANY_PAUSES = -11
 
 -- The reply of PTTL for a key that does not exist.
 local PTTL_NO_KEY = -2

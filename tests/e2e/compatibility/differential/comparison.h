@@ -18,6 +18,14 @@ struct Comparison {
 
   bool reports(const std::string& phrase) const { return any_contains(now.errors, phrase); }
 
+  /// Whether a stored job or a run of the scenario has the name that is this step's argument.
+  bool has_used_name() const {
+    return scenario.job(step.name) != nullptr ||
+           std::ranges::any_of(scenario.steps, [this](const Step& other) {
+             return other.is_run() && other.name == step.name;
+           });
+  }
+
   void allow_anything() {
     old = now;
     diverged = true;

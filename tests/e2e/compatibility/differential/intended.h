@@ -88,15 +88,56 @@ inline std::vector<Intended> intended_differences() {
        {.jobs = {{"job", Past::succeeded, 100}},
         .steps = {{{{"--history"}, {"--within", "365d"}}, "job"}}}},
 
-      {"a paused job that has never run is an ordinary match of the pattern that is its name",
+      {"a wildcard makes a pattern, even if a job has that name",
        [](Comparison& c) {
-         const Job* job = c.scenario.job(c.step.name);
          const bool is_pattern = c.step.name.find_first_of("*?") != std::string::npos;
-         if (c.step.has_any({"--pause", "--resume"}) && is_pattern && job != nullptr &&
-             job->past == Past::paused)
+         if (c.step.has_any({"--pause", "--resume"}) && is_pattern && c.has_used_name())
            c.allow_anything();
        },
        {.jobs = {{"report*", Past::paused}}, .steps = {{{{"--resume"}}, "report*"}}}},
+
+      {"--history takes an argument whose wildcards are all escaped as a name",
+       [](Comparison& c) {
+         if (c.step.has("--history") && contains(c.step.name, "\\*")) c.allow_anything();
+       },
+       {.steps = {{{{"--history"}, {"--json"}}, "j\\*"}}}},
+
+      {"--pause neither shortens nor replaces a pause that lasts as long",
+       [](Comparison& c) {
+         if (!c.step.has("--pause")) return;
+         const bool is_unchanged = std::ranges::any_of(c.now.members, [](const auto& member) {
+           return member.first.ends_with("/changed") && member.second == "false";
+         });
+         if (is_unchanged || any_contains(c.now.output, " remains: ") ||
+             c.reports("does not shorten") || any_contains(c.old.errors, " an earlier pause"))
+           c.allow_anything();
+       },
+       {.jobs = {{"job", Past::paused}}, .steps = {{{{"--pause", "1h"}}, "job"}}}},
+
+      {"--pause acknowledges nothing",
+       [](Comparison& c) {
+         if (!any_contains(c.old.errors, "this pause acknowledges")) return;
+         c.allow_removed_error("this pause acknowledges");
+         c.diverged = true;
+       },
+       {.jobs = {{"job", Past::scheduled_failed, 3}},
+        .steps = {{{{"--quiet"}, {"--pause", "1h"}}, "job"}}}},
+
+      {"a scheduled run reports the failure of its last attempt",
+       [](Comparison& c) {
+         if (c.step.has("--schedule")) c.allow_new_error(phrase::kHasFailed);
+       },
+       {.steps = {{{{"--quiet"}, {"--schedule", daily_schedule()}}, "job", {"-c", "exit 3"}}}}},
+
+      {"the overview of --history has the same columns in a pipe as on a terminal",
+       [](Comparison& c) {
+         if (!c.step.has("--history") || !any_contains(c.now.output, "  STATE  LAST RUN  ")) return;
+         // Both must still list the same jobs.
+         for (Observation* const side : {&c.old, &c.now}) {
+           for (std::string& line : side->output) line = line.substr(0, line.find("  "));
+         }
+       },
+       {.jobs = {{"job", Past::succeeded}}, .steps = {{{{"--history"}}}}}},
 
       {"the line of --overdue for a job without a schedule names no version",
        [](Comparison& c) {

@@ -167,7 +167,7 @@ inline const std::map<std::string, void (*)(Site&)> kStates{
      [](Site& s) {
        s.run(scheduled(s, "false"), 1);
        s.time.advance_to(kHour);
-       s.run({"--pause", "1m", "job"});
+       s.run({"--acknowledge", "job"});
        s.time.advance_to(2 * kHour);
      }},
 };
