@@ -373,7 +373,7 @@ TEST_CASE("the sections on stopping and repeating a job link to the rules for de
         std::tuple(kRecipesPage, "Retries on other hosts", "#database-jobs)"),
         std::tuple(kRecipesPage, "Database migration", "#delegated-work)"),
         std::tuple(kTroubleshootingPage, "Why did a job run twice?", "#database-jobs)"),
-        std::tuple(kTroubleshootingPage, "The job was stopped, or its result is unknown",
+        std::tuple(kTroubleshootingPage, "The job failed or was stopped, or its result is unknown",
                    "#delegated-work)")}) {
     const std::vector<MarkdownSection> sections = markdown_sections(source_text(page));
     const auto section = std::ranges::find(sections, heading, &MarkdownSection::heading);

@@ -37,6 +37,10 @@ Run start_nightly(Sandbox& sandbox, const std::string& options = "") {
   return run;
 }
 
+std::string acknowledge_command() {
+  return value_in(transcript(kGuidePage, "Acknowledge an alarm", "--acknowledge"), "$ ");
+}
+
 TEST_CASE("guide: a failed job is acknowledged") {
   SKIP_UNLESS(is_privileged());
   const Sandbox sandbox(kGroupMember);
@@ -45,14 +49,11 @@ TEST_CASE("guide: a failed job is acknowledged") {
              exit_with(1));
   const Launch monitor = sandbox.shell("redlock-run -q --history --overdue 15m");
   CHECK_EXIT(monitor.run(), exit_with(1));
-  run_procedure(sandbox, guide("Acknowledge an alarm", "--pause 1s"));
-  CHECK(wait_until([&] {
-    return sandbox.shell("redlock-run --status nightly").run().termination == exit_with(0);
-  }));
+  run_procedure(sandbox, acknowledge_command());
   CHECK_EXIT(monitor.run(), exit_with(0));
 }
 
-TEST_CASE("guide: only a pause silences a job that keeps failing") {
+TEST_CASE("guide: a job that keeps failing is silent only after an acknowledgment and a pause") {
   RedisServer server;
   VirtualTime time(server);
   const auto fails_and_is_reported = [&time](std::int64_t hour) {
@@ -65,10 +66,11 @@ TEST_CASE("guide: only a pause silences a job that keeps failing") {
   CHECK(fails_and_is_reported(0));
   CHECK(!fails_and_is_reported(1));
 
-  CHECK_EXIT(time.run({"--pause", "1s", "nightly"}), exit_with(0));
+  CHECK_EXIT(time.run({"--acknowledge", "nightly"}), exit_with(0));
   CHECK(fails_and_is_reported(2));
 
   CHECK(contains(source_text(kGuidePage), "`--pause 2d nightly`"));
+  CHECK_EXIT(time.run({"--acknowledge", "nightly"}), exit_with(0));
   CHECK_EXIT(time.run({"--pause", "2d", "nightly"}), exit_with(0));
   for (const int hour : {3, 20, 40}) CHECK(!fails_and_is_reported(hour));
 }
@@ -203,22 +205,26 @@ TEST_CASE("guide: a job with a space in its name is listed only while it is runn
   }
 }
 
-TEST_CASE("guide: during a freeze, a job is acknowledged and resumed only by name") {
+TEST_CASE("guide: stopping and acknowledging a job ends neither a freeze nor another alarm") {
   SKIP_UNLESS(is_privileged());
   TranscriptHosts hosts;
   const FreezeSteps freeze;
-  const std::string monitor = "redlock-run -q --history --overdue 15m";
-  hosts.runner.run("web1", "redlock-run --schedule '30 2 * * *' nightly false", 1);
+  const std::string monitor = "redlock-run -q --overdue 15m --history ";
+  hosts.runner.run("web1", "redlock-run --schedule '30 2 7 * *' monthly false", 1);
+  hosts.runner.start("web2", "redlock-run --ttl 1h --schedule '30 2 * * *' nightly sleep 600");
   hosts.time.advance_to(VirtualTime::kHour);
   hosts.runner.run("web1", freeze.pause);
-  hosts.runner.run("web1", monitor, 1);
 
-  hosts.runner.run("web1", replace_all(guide("Acknowledge an alarm", "--pause"), "1s", "30m"));
-  hosts.runner.run("web1", monitor);
+  hosts.runner.run("web1", guide("Stop a hung job", "--break nightly"));
+  hosts.time.advance_to(VirtualTime::kHour + 6 * VirtualTime::kMinute);
+  hosts.runner.run("web1", "redlock-run nightly true", 75);
+  hosts.runner.run("web1", monitor + "nightly", 1);
+  hosts.runner.run("web1", acknowledge_command());
+  hosts.runner.run("web1", "redlock-run nightly true", 75);
 
   hosts.runner.run("web1", freeze.resume);
-  hosts.runner.run("web1", "redlock-run nightly true", 75);
-  hosts.runner.run("web1", "redlock-run --resume nightly && " + monitor);
+  hosts.runner.run("web1", monitor + "nightly");
+  hosts.runner.run("web1", monitor + "monthly", 1);
   hosts.runner.run("web1", "redlock-run nightly true");
 }
 

@@ -75,6 +75,7 @@ TEST_CASE("every transcript shows what the program prints") {
       {transcript(kGuidePage, "Stop a hung job", "--status nightly"), prepare_hung_job},
       {transcript(kGuidePage, "Investigate a problem", "--history"), prepare_miss_and_failure},
       {transcript(kGuidePage, "Rerun a job", "nightly"), prepare_miss_and_failure},
+      {transcript(kGuidePage, "Acknowledge an alarm", "nightly"), prepare_miss_and_failure},
       {transcript(kGuidePage, "Freeze for a deployment", "--list"), prepare_freeze},
       {transcript(kGuidePage, "Freeze for a deployment", "--resume"), prepare_freeze},
       {transcript(kTroubleshootingPage, "Check a host", "--check"), prepare_persistent_server},
@@ -96,9 +97,9 @@ TEST_CASE("the guide shows the first mail of the check") {
   TranscriptHosts hosts;
   prepare_four_jobs(hosts);
   const std::string command = value_in(readme_block("--remind 12h"), "*/15 * * * * ");
-  // The pipe stands for cron, which gives the check no terminal.
+  // The redirections stand for cron, which gives the check no terminal.
   const std::string mail = guide("Monitor the jobs", phrase::kNoEarlierState);
-  CHECK(hosts.runner.difference("$ " + command + " 2>&1 | cat\n" + mail) == "");
+  CHECK(hosts.runner.difference("$ " + command + " < /dev/null 2>&1 | cat\n" + mail) == "");
 }
 
 }  // namespace
