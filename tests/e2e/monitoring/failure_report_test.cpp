@@ -1,6 +1,7 @@
 // A scheduled run reports the failure of its last attempt, and a try in a terminal takes no mail.
 #include <doctest/doctest.h>
 
+#include <csignal>
 #include <cstdint>
 #include <string>
 #include <vector>
@@ -73,7 +74,7 @@ TEST_CASE("only the last attempt of a scheduled run reports its failure") {
   CHECK(error_of({}, "plain") == "");
 }
 
-TEST_CASE("a failure that is an error of its own is reported once, and each time") {
+TEST_CASE("a command that is killed is reported every time, and only for that") {
   RedisServer server;
   VirtualTime time(server);
   for (const std::int64_t hour : {0, 1}) {
@@ -82,6 +83,17 @@ TEST_CASE("a failure that is an error of its own is reported once, and each time
         time.run({"-q", "--schedule", "30 * * * *", "job", "-c", "kill -9 $$"});
     check_one_mail({result.err}, {"COMMAND was terminated by SIGKILL"});
   }
+}
+
+TEST_CASE("a failure after a forwarded signal is not reported a second time") {
+  RedisServer server;
+  const VirtualTime time(server);
+  const Pipe input;
+  Run run = start_job(time, {"--schedule", kFiveMinutes}, input,
+                      "trap 'exit 3' TERM; echo on; while :; do read -r line; done");
+  run.signal(SIGTERM);
+  CHECK_EXIT(run.wait(), exit_with(3));
+  check_one_mail({run.wait().err}, {"after a forwarded SIGTERM"});
 }
 
 TEST_CASE("a failure on a terminal does not suppress the mail for the next one") {
