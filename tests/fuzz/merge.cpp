@@ -129,8 +129,7 @@ void check_runs(const Job& job, const JobCopies& copies) {
 
 void check_output(const Job& job) {
   RR_ASSERT(nlohmann::json::accept(inspect::status_json(job).done()));
-  RR_ASSERT(nlohmann::json::accept(
-      inspect::history_json(job, job::kDefaultTolerance, /*is_complete=*/true).done()));
+  RR_ASSERT(nlohmann::json::accept(inspect::history_json({}, job, /*may_miss_jobs=*/false)));
   std::string text = inspect::status_text(job);
   std::erase(text, '\n');
   text += inspect::last_run_text(job) + inspect::last_failure_text(job);
