@@ -13,7 +13,6 @@
 #include "inspect/job_json.h"
 #include "inspect/job_text.h"
 #include "inspect/schedule_text.h"
-#include "job/job_state.h"
 #include "store/scripts.h"
 
 namespace redlock::fuzz {

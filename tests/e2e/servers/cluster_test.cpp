@@ -269,7 +269,7 @@ void check_inspection_at_stage(Cluster& cluster, unsigned stage) {
   CHECK(contains(output_at(url, {"--list", "--json"}, 0), details));
   CHECK(output_at(url, {"--history", name}, 0).ends_with("running\n"));
   const std::string jobs = output_at(url, {"--history"}, 0);
-  CHECK_MESSAGE(contains(jobs, "running\n"), jobs);
+  CHECK_MESSAGE(contains(jobs, "\n" + name + "  running  "), jobs);
   CHECK(std::ranges::count(jobs, '\n') == 2);
   output_at(url, {"--break", name, "--yes"}, 0);
   CHECK(output_at(url, {"--status", name}, 0).starts_with(name + ": free\n"));
