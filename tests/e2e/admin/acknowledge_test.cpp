@@ -1,4 +1,4 @@
-// --acknowledge. unit/job/due_time_test.cpp has the rules for what it covers.
+// --acknowledge. unit/job/acknowledgment_test.cpp has the rules for what it covers.
 #include <doctest/doctest.h>
 
 #include <csignal>
