@@ -11,7 +11,6 @@
 #   bench         programs for scripts/bench, built by target `bench`
 
 find_package(doctest REQUIRED)
-find_package(nlohmann_json 3.9 REQUIRED)
 # Use a unity build in every preset: headers dominate the compile time.
 set(CMAKE_UNITY_BUILD ON)
 if(NOT DEFINED CMAKE_UNITY_BUILD_BATCH_SIZE)

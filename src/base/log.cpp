@@ -15,8 +15,8 @@
 #include <utility>
 
 #include "base/json.h"
-#include "base/printable.h"
 #include "base/secrets.h"
+#include "base/unicode.h"
 
 namespace redlock {
 namespace {
@@ -53,19 +53,9 @@ bool try_write(std::string_view line) {
 
 /// Replaces line breaks and control characters, so that untrusted text cannot control the terminal.
 std::string sanitize(std::string_view text) {
-  std::string line;
-  while (!text.empty()) {
-    const Utf8Character character = first_character(text);
-    if (text.front() == '\n' || text.front() == '\r') {
-      line += ' ';
-    } else if (character.bytes == 0 || is_control(character.code_point)) {
-      line += '?';
-    } else {
-      line += text.substr(0, character.bytes);
-    }
-    text.remove_prefix(std::max<std::size_t>(character.bytes, 1));
-  }
-  return line;
+  return replace_characters(text, &Character::is_unprintable, [](Character character) {
+    return std::string(character.bytes == "\n" || character.bytes == "\r" ? " " : "?");
+  });
 }
 
 }  // namespace

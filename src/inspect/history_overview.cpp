@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "base/printable.h"
+#include "base/unicode.h"
 #include "base/wall_time.h"
 #include "report/table.h"
 
@@ -41,13 +42,13 @@ std::optional<report::Severity> severity_of(job::JobState state) {
 
 /// Cuts the domain and then the start of `host` to fit `width`; generated names differ at the end.
 std::string shortened_host(std::string host, std::size_t width) {
-  if (report::display_width(host) > width) host = host.substr(0, host.find('.', 1));
-  if (report::display_width(host) <= width) return host;
+  if (display_width(host) > width) host = host.substr(0, host.find('.', 1));
+  if (display_width(host) <= width) return host;
 
   constexpr std::string_view kEllipsis = "...";
-  while (report::display_width(host) + kEllipsis.size() > width)
-    host.erase(0, std::max<std::size_t>(first_character(host).bytes, 1));
-  return std::string(kEllipsis) + host;
+  std::string_view end = host;
+  while (display_width(end) + kEllipsis.size() > width) take_character(end);
+  return std::string(kEllipsis).append(end);
 }
 
 }  // namespace
@@ -81,7 +82,7 @@ std::string Overview::text(std::optional<std::size_t> columns, bool is_coloured)
   Widths widths{};
   const auto widen = [&widths](const Row& row) {
     for (std::size_t i = 0; i < kColumnCount; ++i)
-      widths.at(i) = std::max(widths.at(i), report::display_width(row.cells[i]));
+      widths.at(i) = std::max(widths.at(i), display_width(row.cells[i]));
   };
   widen(headings);
   std::ranges::for_each(rows_, widen);
@@ -93,7 +94,7 @@ std::string Overview::text(std::optional<std::size_t> columns, bool is_coloured)
   const std::size_t max_name = room - std::min(widths[kHost], kMinHostWidth);
   widths[kName] = kMinNameWidth;
   for (const Row& row : rows_) {
-    const std::size_t width = report::display_width(row.cells[kName]);
+    const std::size_t width = display_width(row.cells[kName]);
     if (width <= max_name) widths[kName] = std::max(widths[kName], width);
   }
 
@@ -102,7 +103,7 @@ std::string Overview::text(std::optional<std::size_t> columns, bool is_coloured)
     const std::optional<report::Severity> severity = severity_of(row.state);
     for (std::size_t i = 0; i < kHost; ++i) {
       const std::string& cell = row.cells[i];
-      const std::size_t width = report::display_width(cell);
+      const std::size_t width = display_width(cell);
       const bool shows_severity = i == kState && severity;
       text += shows_severity ? report::colourize(cell, *severity, is_coloured) : cell;
 

@@ -10,6 +10,7 @@
 
 #include "base/printable.h"
 #include "base/text.h"
+#include "base/unicode.h"
 #include "base/wall_time.h"
 #include "report/occurrence_text.h"
 #include "report/result_file.h"
@@ -88,7 +89,8 @@ std::string with_distinct_escapes(std::string_view text) {
       result += escaped_byte('\\');
       text.remove_prefix(1);
     } else {
-      const std::size_t length = bytes.empty() ? 1 : 4 * first_character(bytes).bytes;
+      std::string_view rest = bytes;
+      const std::size_t length = rest.empty() ? 1 : 4 * take_character(rest).bytes.size();
       result += text.substr(0, length);
       text.remove_prefix(length);
     }

@@ -3,35 +3,14 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <clocale>
 #include <cstdlib>
-#include <cwchar>
 #include <utility>
 
-#include "base/printable.h"
 #include "base/text.h"
+#include "base/unicode.h"
 #include "os/terminal.h"
 
 namespace redlock::report {
-
-std::size_t display_width(std::string_view text) {
-  if (std::ranges::all_of(text, [](char c) { return static_cast<unsigned char>(c) < 0x80; }))
-    return text.size();
-
-  // Measure in C.UTF-8, not the user's locale, because the text is always UTF-8.
-  static locale_t utf8 = ::newlocale(LC_CTYPE_MASK, "C.UTF-8", nullptr);
-  locale_t previous = ::uselocale(utf8);
-  std::size_t columns = 0;
-
-  while (!text.empty()) {
-    const Utf8Character character = first_character(text);
-    const int width = ::wcwidth(static_cast<wchar_t>(character.code_point));
-    columns += width < 0 ? 1 : static_cast<std::size_t>(width);
-    text.remove_prefix(std::max<std::size_t>(character.bytes, 1));
-  }
-  ::uselocale(previous);
-  return columns;
-}
 
 std::string format_table(const std::vector<std::vector<std::string>>& rows, std::size_t indent) {
   std::vector<std::size_t> widths;

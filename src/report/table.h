@@ -8,10 +8,6 @@
 
 namespace redlock::report {
 
-/// The columns that printable `text` takes on a terminal. Without the locale C.UTF-8, each
-/// character counts as one.
-std::size_t display_width(std::string_view text);
-
 /// Formats `rows` as left-aligned columns, two spaces apart and indented by `indent` spaces.
 std::string format_table(const std::vector<std::vector<std::string>>& rows, std::size_t indent = 0);
 

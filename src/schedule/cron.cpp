@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "base/text.h"
+#include "base/unicode.h"
 #include "schedule/quote.h"
 
 namespace redlock::schedule {
@@ -54,29 +55,12 @@ constexpr std::string_view kUseFiveFields =
 using Words = std::vector<std::string_view>;
 using Elements = std::vector<CronElement>;
 
-/// The white space that cron(8) and Kubernetes share.
-constexpr std::string_view kBlanks = " \t\r\n";
-/// The rest of Unicode's white space, which also separates fields in Kubernetes.
-constexpr std::array<std::string_view, 21> kOtherBlanks = {
-    "\v",     "\f",     "\u0085", "\u00a0", "\u1680", "\u2000", "\u2001",
-    "\u2002", "\u2003", "\u2004", "\u2005", "\u2006", "\u2007", "\u2008",
-    "\u2009", "\u200a", "\u2028", "\u2029", "\u202f", "\u205f", "\u3000"};
-
 bool contains_any(std::string_view text, std::string_view characters) {
   return text.find_first_of(characters) != std::string_view::npos;
 }
 
 bool consists_of(std::string_view text, std::string_view characters) {
   return text.find_first_not_of(characters) == std::string_view::npos;
-}
-
-std::string normalize_blanks(std::string_view text) {
-  std::string result(text);
-  for (const std::string_view blank : kOtherBlanks) {
-    for (std::size_t at = result.find(blank); at != std::string::npos; at = result.find(blank, at))
-      result.replace(at, blank.size(), " ");
-  }
-  return result;
 }
 
 /// Parses a decimal number. Like Kubernetes, accepts a leading plus sign and up to 63 bits.
@@ -206,7 +190,7 @@ Result<Words> expand_nickname(const Words& words) {
 }
 
 Result<Words> split_fields(std::string_view text) {
-  Words words = split_words(text, kBlanks);
+  Words words = split_words(text);
   if (words.empty()) return Error{fmt::format("the schedule is empty; {}", kUseFiveFields)};
   if (words[0].starts_with('@')) return expand_nickname(words);
   if (words[0].starts_with("CRON_TZ=") || words[0].starts_with("TZ="))
@@ -224,7 +208,9 @@ Result<Words> split_fields(std::string_view text) {
 }  // namespace
 
 Result<Expression> parse_cron(std::string_view text) {
-  const std::string normalized = normalize_blanks(text);
+  // In Kubernetes, any white space separates the fields.
+  const std::string normalized =
+      replace_characters(text, &Character::is_space, [](Character) { return std::string(" "); });
   const Result<Words> words = split_fields(normalized);
   if (!words) return words.error();
 
