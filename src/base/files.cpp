@@ -10,8 +10,8 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
-#include <climits>
 #include <cstring>
+#include <filesystem>
 #include <utility>
 
 #include "base/text.h"
@@ -37,14 +37,14 @@ Duration read_timeout(int fd) {
 }  // namespace
 
 std::string current_directory() {
-  std::array<char, PATH_MAX> path{};
-  return ::getcwd(path.data(), path.size()) != nullptr ? path.data() : "";
+  std::error_code ignored;
+  return std::filesystem::current_path(ignored);
 }
 
 std::string absolute_path(const std::string& path) {
-  if (path.starts_with('/')) return path;
-  const std::string cwd = current_directory();
-  return cwd.empty() ? path : cwd + "/" + path;
+  std::error_code error;
+  const std::filesystem::path absolute = std::filesystem::absolute(path, error);
+  return error ? path : absolute.string();
 }
 
 const char* expansion_hint(const std::string& path) {
@@ -60,9 +60,8 @@ const char* expansion_hint(const std::string& path) {
 }
 
 std::string read_symlink(const std::string& path) {
-  std::array<char, PATH_MAX> target{};
-  const ssize_t length = ::readlink(path.c_str(), target.data(), target.size());
-  return {target.data(), length > 0 ? static_cast<std::size_t>(length) : 0};
+  std::error_code ignored;
+  return std::filesystem::read_symlink(path, ignored);
 }
 
 std::vector<std::string> program_paths(const std::string& name, const char* search_path) {
@@ -148,13 +147,13 @@ std::string read_error(const std::string& path) {
 }
 
 bool is_pipe(const std::string& path) {
-  struct stat file{};
-  return ::stat(path.c_str(), &file) == 0 && S_ISFIFO(file.st_mode);
+  std::error_code ignored;
+  return std::filesystem::is_fifo(path, ignored);
 }
 
 bool is_regular_file(const std::string& path) {
-  struct stat file{};
-  return ::stat(path.c_str(), &file) == 0 && S_ISREG(file.st_mode);
+  std::error_code ignored;
+  return std::filesystem::is_regular_file(path, ignored);
 }
 
 FileStamp stamp_files(const std::vector<std::string>& paths) {

@@ -1,5 +1,4 @@
 // Paths, and reading user-specified files of any type with a timeout and a size limit.
-// std::filesystem is avoided because it links in the large C++ locale code.
 #pragma once
 
 #include <array>

@@ -19,6 +19,9 @@ constexpr bool is_digit(char c) {
 constexpr bool is_letter(char c) {
   return (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z');
 }
+constexpr bool is_ascii_control(char c) {
+  return static_cast<unsigned char>(c) < ' ' || c == '\x7f';
+}
 
 /// Converts nullptr to an empty string, for a variable from getenv(3) that may be unset.
 inline std::string or_empty(const char* text) {
@@ -27,9 +30,9 @@ inline std::string or_empty(const char* text) {
 
 /// Parses all of `text` as an integer; nullopt if it is malformed or out of range.
 template <class Number>
-std::optional<Number> parse_integer(std::string_view text) {
+std::optional<Number> parse_integer(std::string_view text, int base = 10) {
   Number value{};
-  const auto [end, failure] = std::from_chars(text.data(), text.data() + text.size(), value);
+  const auto [end, failure] = std::from_chars(text.data(), text.data() + text.size(), value, base);
   if (failure != std::errc() || end != text.data() + text.size()) return std::nullopt;
   return value;
 }

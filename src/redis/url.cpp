@@ -6,11 +6,11 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <limits>
 #include <optional>
 #include <utility>
 
+#include "base/percent_encoding.h"
 #include "base/printable.h"
 #include "base/text.h"
 
@@ -58,33 +58,6 @@ const Scheme* find_scheme(std::string_view text) {
   return nullptr;
 }
 
-std::optional<std::string> percent_decoded(std::string_view text) {
-  std::string result;
-  while (!text.empty()) {
-    if (text.front() != '%') {
-      result += text.front();
-      text.remove_prefix(1);
-      continue;
-    }
-
-    const std::string_view digits = text.substr(1, 2);
-    const char* const end = digits.data() + digits.size();
-    unsigned char byte = 0;
-    if (digits.size() < 2 || std::from_chars(digits.data(), end, byte, 16).ptr != end)
-      return std::nullopt;
-    result += static_cast<char>(byte);
-    text.remove_prefix(3);
-  }
-  return result;
-}
-
-bool has_control_characters(std::string_view text) {
-  return std::any_of(text.begin(), text.end(), [](char c) {
-    const auto byte = static_cast<unsigned char>(c);
-    return byte < 0x20 || byte == 0x7F;
-  });
-}
-
 /// The message for an invalid part of a URL; nullopt on success.
 using ParseError = std::optional<std::string>;
 
@@ -92,13 +65,13 @@ constexpr const char* kBadPercent =
     "a '%' must be followed by two hexadecimal digits (encode a literal '%' as %25)";
 
 ParseError parse_credentials(std::string_view text, Url& url) {
-  const auto user = percent_decoded(take_field(text, ":"));
+  const auto user = percent_decode(take_field(text, ":"));
   if (!user) return kBadPercent;
   url.user = *user;
 
   // Treat an empty password as none: it usually is an unset variable, as in redis://:$PASS@host.
   if (text.empty()) return std::nullopt;
-  url.password = percent_decoded(text);
+  url.password = percent_decode(text);
   if (!url.password) return kBadPercent;
   return std::nullopt;
 }
@@ -142,10 +115,11 @@ ParseError parse_host(std::string_view text, Endpoint& endpoint) {
   const std::size_t colon = text.find(':');
   if (colon != text.rfind(':')) return "an IPv6 address must be enclosed in brackets, as in [::1]";
 
-  const auto host = percent_decoded(text.substr(0, colon));
+  const auto host = percent_decode(text.substr(0, colon));
   if (!host) return kBadPercent;
   if (host->empty()) return "the host is missing";
-  if (has_control_characters(*host) || host->find_first_of(" []/") != std::string::npos) {
+  if (std::ranges::any_of(*host, is_ascii_control) ||
+      host->find_first_of(" []/") != std::string::npos) {
     return "the host contains an invalid character";
   }
   endpoint.host = *host;
@@ -175,10 +149,11 @@ ParseError parse_path(std::string_view path, Url& url) {
       break;
   }
 
-  const auto master = percent_decoded(take_field(path, "/"));
+  const auto master = percent_decode(take_field(path, "/"));
   if (!master) return kBadPercent;
   if (master->empty()) return "the name of the master is missing";
-  if (has_control_characters(*master)) return "the name of the master has a control character";
+  if (std::ranges::any_of(*master, is_ascii_control))
+    return "the name of the master has a control character";
   url.master = *master;
   return path.empty() ? std::nullopt : parse_db(path, url);
 }
@@ -261,7 +236,7 @@ ParseError apply_query_parameter(std::string_view name, const std::string& value
 
 /// Applies the query of a URL to `url`. `has_db` is set if the path has specified a database.
 ParseError parse_query(std::string_view query, bool has_db, Url& url) {
-  if (has_control_characters(query)) return "the query contains a control character";
+  if (std::ranges::any_of(query, is_ascii_control)) return "the query contains a control character";
 
   for (int position = 1; !query.empty(); ++position) {
     std::string_view field = take_field(query, "&");
@@ -269,7 +244,7 @@ ParseError parse_query(std::string_view query, bool has_db, Url& url) {
     if (field.find('=') == std::string_view::npos) return "a query parameter must be NAME=VALUE";
 
     const std::string name = ascii_lower(take_field(field, "="));
-    const auto value = percent_decoded(field);
+    const auto value = percent_decode(field);
     if (!value) return kBadPercent;
 
     if (in_comma_list(name, "db,database,virtual_host")) {
@@ -329,7 +304,7 @@ ParseError parse_unix(std::string_view rest, Url& url) {
   }
 
   std::string_view tail = rest.substr(authority.size());
-  const auto path = percent_decoded(take_field(tail, "?"));
+  const auto path = percent_decode(take_field(tail, "?"));
   if (!path) return kBadPercent;
   if (path->size() <= 1) return "the path of the socket is missing";
   if (path->size() >= sizeof(sockaddr_un::sun_path)) {

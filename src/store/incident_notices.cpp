@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <iterator>
 
+#include "base/percent_encoding.h"
 #include "base/text.h"
 #include "base/wall_time.h"
 #include "store/keys.h"
@@ -26,7 +27,7 @@ std::string encode_field(std::string_view text) {
 
 std::string take_decoded(std::string_view& text) {
   const std::string_view field = take_field(text, " ");
-  return field == kNone ? "" : percent_decode(field);
+  return field == kNone ? "" : percent_decode(field).value_or("");
 }
 
 }  // namespace

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/percent_encoding.h"
 #include "base/printable.h"
 #include "base/text.h"
 #include "store/history.h"
@@ -569,7 +570,7 @@ ParsedReply parse_once_reply(Reply reply) {
   if (const auto seconds = parse_integer<std::uint32_t>(appended.elements[2].text))
     parsed.outcome.server_time = from_unix(*seconds);
   parsed.outcome.evicted = appended.elements[3].text;
-  parsed.outcome.previous_zone = percent_decode(appended.elements[4].text);
+  parsed.outcome.previous_zone = percent_decode(appended.elements[4].text).value_or("");
   return parsed;
 }
 

@@ -3,9 +3,9 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <charconv>
 #include <utility>
 
+#include "base/percent_encoding.h"
 #include "base/printable.h"
 #include "base/text.h"
 #include "redis/errors.h"
@@ -21,10 +21,6 @@ constexpr std::pair<core::Start::State, std::string_view> kStartStates[] = {
     {core::Start::State::cancelled, "cancelled"},
     {core::Start::State::succeeded, "success"},
 };
-
-bool is_ascii_control(char c) {
-  return static_cast<unsigned char>(c) < ' ' || c == '\x7f';
-}
 
 std::optional<core::Start> parse_start(std::string_view text) {
   std::string_view state = take_field(text, " ");
@@ -50,32 +46,6 @@ OccurrenceRecord invalid_record(std::string_view key) {
 }
 
 }  // namespace
-
-std::string percent_encode(std::string_view text, std::string_view reserved) {
-  std::string encoded;
-  for (const char c : text) {
-    if (c == '%' || is_ascii_control(c) || reserved.find(c) != std::string_view::npos) {
-      encoded += fmt::format("%{:02X}", static_cast<unsigned char>(c));
-    } else {
-      encoded += c;
-    }
-  }
-  return encoded;
-}
-
-std::string percent_decode(std::string_view text) {
-  std::string decoded;
-  for (std::size_t i = 0; i < text.size(); ++i) {
-    auto byte = static_cast<unsigned char>(text[i]);
-    if (byte == '%') {
-      const std::string_view digits = text.substr(i + 1, 2);
-      std::from_chars(digits.data(), digits.data() + digits.size(), byte, 16);
-      i += 2;
-    }
-    decoded += static_cast<char>(byte);
-  }
-  return decoded;
-}
 
 std::string encode_occurrence(std::string_view id) {
   return percent_encode(id, "");
@@ -108,7 +78,7 @@ std::optional<core::Starts> parse_starts(std::string_view text) {
 
 std::optional<StoredOccurrence> parse_occurrence(std::string_view line) {
   const std::string_view encoded = line.substr(0, line.find('\t'));
-  std::string id = percent_decode(encoded);
+  std::string id = percent_decode(encoded).value_or("");
   std::optional<core::Starts> starts = parse_starts(line.substr(encoded.size()));
 
   // Rejects an ID that is not encoded exactly as a run encodes it, because no run would find it.

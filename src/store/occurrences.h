@@ -17,11 +17,6 @@ namespace redlock::store {
 /// The stored form of an occurrence ID, which may contain any bytes.
 std::string encode_occurrence(std::string_view id);
 
-/// Percent-encodes '%', control characters and the characters in `reserved`.
-std::string percent_encode(std::string_view text, std::string_view reserved);
-/// Reverses percent_encode(), whatever its `reserved` was.
-std::string percent_decode(std::string_view text);
-
 /// The stored form of `start`, whose `token` must be set.
 std::string format_start(const core::Start& start);
 

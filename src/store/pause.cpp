@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "base/percent_encoding.h"
 #include "base/printable.h"
 #include "base/wall_time.h"
 #include "store/keys.h"
@@ -44,7 +45,7 @@ PauseReply parse_pause_reply(const redis::Reply& reply) {
     // Use the host "unknown" if the script has accepted a pause that parse_pause() rejects.
     const Holder origin = parse_pause(parts[2].text).value_or(Holder{.host = "unknown"});
     const GlobPause pause{{origin, remaining_from(parts[0].integer)},
-                          percent_decode(parts[1].text)};
+                          percent_decode(parts[1].text).value_or(parts[1].text)};
     if (i == 1) parsed.pause = pause;
     if (i > 1) parsed.earlier.push_back(pause);
   }

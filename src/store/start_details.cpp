@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "base/percent_encoding.h"
 #include "base/text.h"
 #include "base/wall_time.h"
 #include "store/occurrences.h"
@@ -54,8 +55,8 @@ StartDetails parse_details(std::string_view text) {
     const std::string_view name = take_field(value, "=");
     const std::optional<std::int64_t> number = parse_stored_number(value);
 
-    if (name == "schedule") details.schedule = percent_decode(value);
-    if (name == "zone") details.zone = percent_decode(value);
+    if (name == "schedule") details.schedule = percent_decode(value).value_or("");
+    if (name == "zone") details.zone = percent_decode(value).value_or("");
     if (name == "due") details.due = from_unix(number.value_or(0));
     if (name == "next") details.next_due = from_unix(number.value_or(0));
     if (name == "dst") details.has_systemd_dst = value == "systemd";
