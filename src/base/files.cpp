@@ -116,6 +116,24 @@ Result<std::string> read_small_file(const std::string& path, std::size_t max_byt
   }
 }
 
+Result<std::string> read_text_file(const std::string& path, std::size_t max_bytes) {
+  const Result<std::string> content = read_small_file(path, max_bytes);
+  if (!content.ok()) return content.error();
+
+  std::string_view rest = content.value();
+  if (rest.find('\0') != std::string_view::npos)
+    return Error{"the file is binary or UTF-16; save it as UTF-8"};
+  constexpr std::string_view kByteOrderMark = "\uFEFF";
+  if (rest.starts_with(kByteOrderMark)) rest.remove_prefix(kByteOrderMark.size());
+
+  std::string text;
+  while (!rest.empty()) {
+    text += take_field(rest, "\r");
+    if (!rest.starts_with('\n')) text += '\n';
+  }
+  return text;
+}
+
 Result<LibraryFile> prepare_library_file(const std::string& path) {
   struct stat file{};
   if (::stat(path.c_str(), &file) != 0) return LibraryFile{path, {}};

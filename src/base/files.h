@@ -46,6 +46,10 @@ bool wait_readable(int fd, Duration timeout);
 /// timeout. The error message does not include the path.
 Result<std::string> read_small_file(const std::string& path, std::size_t max_bytes);
 
+/// Like read_small_file(), for text that people edit: removes a byte order mark, and converts all
+/// line endings to LF. Fails if the file is binary or UTF-16.
+Result<std::string> read_text_file(const std::string& path, std::size_t max_bytes);
+
 /// A file that a library can open as `name` and read to EOF for the lifetime of this object.
 struct LibraryFile {
   std::string name;

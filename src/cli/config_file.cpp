@@ -14,6 +14,7 @@
 #include "base/printable.h"
 #include "base/result.h"
 #include "base/text.h"
+#include "base/unicode.h"
 #include "cli/presets.h"
 
 namespace redlock::cli {
@@ -21,30 +22,6 @@ namespace {
 
 constexpr const char* kFileName = "redlock-run.conf";
 constexpr std::size_t kMaxFileSize = std::size_t{1} << 20U;
-
-/// Removes surrounding blanks, including no-break spaces, which text from a web page often has.
-std::string_view trimmed(std::string_view text) {
-  constexpr std::string_view kNoBreakSpace = "\xC2\xA0";
-  for (;;) {
-    text = trim_blanks(text);
-    if (text.starts_with(kNoBreakSpace)) {
-      text.remove_prefix(kNoBreakSpace.size());
-    } else if (text.ends_with(kNoBreakSpace)) {
-      text.remove_suffix(kNoBreakSpace.size());
-    } else {
-      return text;
-    }
-  }
-}
-
-std::string normalize_newlines(const std::string& text) {
-  std::string normalized;
-  for (std::size_t i = 0; i < text.size(); ++i) {
-    const bool is_crlf = text[i] == '\r' && i + 1 < text.size() && text[i + 1] == '\n';
-    if (!is_crlf) normalized += text[i] == '\r' ? '\n' : text[i];
-  }
-  return normalized;
-}
 
 struct ConfigLine {
   std::string key;  ///< normalized
@@ -56,35 +33,41 @@ struct ConfigLine {
 /// error, calls fail() with a message that names the file and, for a syntax error, the line.
 std::vector<ConfigLine> read_config(const std::string& path) {
   const std::string shown = printable(path);
-  const Result<std::string> content = read_small_file(path, kMaxFileSize);
+  const Result<std::string> content = read_text_file(path, kMaxFileSize);
   if (!content.ok()) {
     const bool denied = ::access(path.c_str(), R_OK) != 0 && errno == EACCES;
     fail(fmt::format("cannot read {}: {}{}", shown, content.error().message,
                      denied ? "; grant this user read permission, or use --config FILE" : ""),
          config::kExitConfig);
   }
-  if (content.value().find('\0') != std::string::npos) {
-    fail(fmt::format("{} is binary or UTF-16; save it as UTF-8", shown), config::kExitConfig);
-  }
 
-  const std::string normalized = normalize_newlines(content.value());
-  std::string_view rest = normalized;
+  std::string_view rest = content.value();
   std::vector<ConfigLine> lines;
   int number = 0;
   while (!rest.empty()) {
-    std::string_view text = take_field(rest, "\n");
+    const std::string_view text = take_field(rest, "\n");
     const std::string location = fmt::format("{}:{}", shown, ++number);
-    if (number == 1 && text.starts_with("\xEF\xBB\xBF")) text.remove_prefix(3);  // UTF-8 BOM
-    const std::string_view line = trimmed(text);
+    const std::string_view line = trim_spaces(text);
     if (line.empty() || line.front() == '#') continue;
 
     const std::size_t equals = line.find('=');
     if (equals == std::string_view::npos || equals == 0) {
       fail(fmt::format("{}: syntax error; expected key = value", location), config::kExitConfig);
     }
-    lines.push_back({.key = normalize_key(trimmed(line.substr(0, equals))),
-                     .value = std::string(trimmed(line.substr(equals + 1))),
+    lines.push_back({.key = normalize_key(trim_spaces(line.substr(0, equals))),
+                     .value = std::string(trim_spaces(line.substr(equals + 1))),
                      .location = location});
+
+    // Hosts that disagree on whether such a space is part of the prefix would have different locks.
+    const std::string_view raw = text.substr(text.find('=') + 1);
+    const std::string& value = lines.back().value;
+    const std::string spaces = std::string(raw).erase(raw.find(value), value.size());
+    if (lines.back().key == "prefix" &&
+        spaces.find_first_not_of(" \t\u00A0") != std::string::npos) {
+      fail(fmt::format("{}: prefix: the value begins or ends with unusual white space; remove it{}",
+                       location, kOnAllHosts),
+           config::kExitConfig);
+    }
   }
   return lines;
 }
@@ -130,7 +113,7 @@ bool has_credentials(std::string_view text) {
   if (text.find('@', scheme_end) != std::string_view::npos) return true;
 
   while (text.find('=') != std::string_view::npos) {
-    const std::string key = normalize_key(trimmed(take_field(text, "=")));
+    const std::string key = normalize_key(trim_spaces(take_field(text, "=")));
     if (key.ends_with("password") || key.ends_with("password-command")) return true;
   }
   return false;
@@ -150,7 +133,7 @@ const Option& option_for(const ConfigLine& line) {
 }  // namespace
 
 std::string normalize_key(std::string_view name) {
-  if (name.starts_with("export ")) name = trimmed(name.substr(7));
+  if (name.starts_with("export ")) name = trim_spaces(name.substr(7));
   std::string text = ascii_lower(name);
   std::ranges::replace(text, '_', '-');
   for (const std::string_view start : {"redlock-run-", "--"}) {

@@ -13,6 +13,7 @@
 #include "base/percent_encoding.h"
 #include "base/printable.h"
 #include "base/text.h"
+#include "base/unicode.h"
 
 namespace redlock::redis {
 namespace {
@@ -318,33 +319,20 @@ ParseError parse_unix(std::string_view rest, Url& url) {
   return std::nullopt;
 }
 
-/// Explains an invalid URL by its white space, which the user may not see; nullopt if it has none.
+/// Explains an invalid URL by a character that the user may not see; nullopt if it has none.
 ParseError white_space_error(std::string_view text) {
-  constexpr std::pair<std::string_view, std::string_view> kNames[] = {
-      {" ", "a space"},
-      {"\t", "a tab"},
-      {"\n", "a line break"},
-      {"\r", "a carriage return"},
-      {"\u00A0", "a no-break space"},
-      {"\uFEFF", "a byte order mark"}};
+  const std::size_t scheme_end = text.find("://");
+  for (std::string_view rest = text; !rest.empty();) {
+    const bool follows_scheme = scheme_end < text.size() - rest.size();
+    const Character character = take_character(rest);
+    if (character.is_invalid() || (!character.is_space() && !character.is_unprintable())) continue;
 
-  for (const auto& [blank, name] : kNames) {
-    if (text.starts_with(blank))
-      return fmt::format("it begins with {}, which must be removed", name);
-    if (text.ends_with(blank)) return fmt::format("it ends with {}, which must be removed", name);
-  }
-
-  for (const auto& [blank, name] : kNames) {
-    const std::size_t position = text.find(blank);
-    if (position == std::string_view::npos) continue;
-
-    const bool follows_scheme = text.find("://") < position;
-    if (follows_scheme && text.find("://", position) != std::string_view::npos)
+    if (follows_scheme && rest.find("://") != std::string_view::npos)
       return "more than one URL; repeat -r for each server";
-    if (follows_scheme && blank == " ") return "a space must be encoded as %20";
+    if (character.bytes == " ") return "it contains a space; remove it, or encode it as %20";
     // The others are valid in a password.
-    if (!follows_scheme || text.find('@', position) == std::string_view::npos)
-      return fmt::format("it contains {}", name);
+    if (!follows_scheme || rest.find('@') == std::string_view::npos)
+      return fmt::format("remove the invisible character U+{:04X}", character.code_point);
   }
   return std::nullopt;
 }

@@ -63,6 +63,7 @@ TEST_CASE_FIXTURE(Fixture, "line endings, whitespace, quotes and key spelling ar
       "ttl = 10s\r\nmax-run = 1h\r\nredis = redis://a\r\n",
       "ttl = 10s\rmax-run = 1h\rredis = redis://a\r",
       "\xEF\xBB\xBFttl=10s\n\n\tmax-run\t= 1h \nredis\xC2\xA0=\xC2\xA0redis://a\xC2\xA0",
+      "\u3000ttl\u3000=\u300010s\u202F\nmax-run = 1h\nredis = redis://a\n",
       "TTL = 10s\nMax_Run = 1h\nRedis = redis://a\n",
       "export REDLOCK_RUN_TTL=10s\nREDLOCK_RUN_MAX_RUN='1h'\nREDLOCK_RUN_REDIS=\"redis://a\"\n",
       "--ttl = \"10s\"\n--max-run = 1h\n# redis = redis://b\n--redis = 'redis://a'\n",
@@ -124,6 +125,14 @@ TEST_CASE_FIXTURE(Fixture, "a password command may contain quotes and #") {
 TEST_CASE_FIXTURE(Fixture, "a file name may contain #, and a prefix a Unicode dash") {
   CHECK(options("result-file = /srv/job #1.json\n").output.result_file == "/srv/job #1.json");
   CHECK(options("prefix = a\xE2\x80\x93z:\n").lock.prefix == "a\xE2\x80\x93z:");
+}
+
+TEST_CASE_FIXTURE(Fixture, "white space that could be part of a prefix is refused, not trimmed") {
+  CHECK(options("prefix =\u00A0a\u3000b:\u00A0\t\r\n").lock.prefix == "a\u3000b:");
+
+  for (const char* const line : {"prefix =\u3000app:", "prefix = app:\u202F", "prefix = \f"})
+    CHECK(test::contains(usage_error(line),
+                         ":1: prefix: the value begins or ends with unusual white"));
 }
 
 TEST_CASE_FIXTURE(Fixture, "the command line overrides the environment, which overrides the file") {
