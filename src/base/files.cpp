@@ -10,6 +10,7 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <chrono>
 #include <cstring>
 #include <filesystem>
 #include <utility>
@@ -19,7 +20,8 @@
 namespace redlock {
 namespace {
 
-/// How long a read waits for data; a named pipe may never get a writer. An anonymous pipe, as from
+/// How long reading a whole file may wait for data; a named pipe may never get a writer. An
+/// anonymous pipe, as from
 /// `<(command)`, gets more time: it has a writer, but that may have to authenticate first.
 constexpr Duration kReadTimeout = Duration::seconds(5);
 constexpr Duration kAnonymousPipeTimeout = Duration::seconds(60);
@@ -102,10 +104,14 @@ Result<std::string> read_small_file(const std::string& path, std::size_t max_byt
 
   std::string text;
   std::array<char, 4096> buffer{};
+  const auto began = std::chrono::steady_clock::now();
   for (;;) {
-    bool is_readable = wait_readable(file.get(), Duration());
-    if (!is_readable) is_readable = wait_readable(file.get(), read_timeout(file.get()));
-    if (!is_readable) return Error{"timed out waiting for data"};
+    if (!wait_readable(file.get(), Duration())) {
+      const auto elapsed = std::chrono::steady_clock::now() - began;
+      const Duration left = read_timeout(file.get()) - Duration::nanoseconds(elapsed.count());
+      if (left <= Duration() || !wait_readable(file.get(), left))
+        return Error{"timed out waiting for data"};
+    }
 
     const ssize_t got = ::read(file.get(), buffer.data(), buffer.size());
     if (got < 0 && (errno == EINTR || errno == EAGAIN)) continue;

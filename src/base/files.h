@@ -42,8 +42,8 @@ bool is_program(const std::string& name, const char* search_path);
 /// Waits until a read of `fd` would not block. Returns false on timeout or if poll(2) fails.
 bool wait_readable(int fd, Duration timeout);
 
-/// Reads a file or pipe to EOF. Fails if it exceeds `max_bytes` or if no data arrives before the
-/// timeout. The error message does not include the path.
+/// Reads a file or pipe to EOF. Fails if it exceeds `max_bytes` or if the end does not arrive
+/// within 5 s, or 60 s for an anonymous pipe. The error message does not include the path.
 Result<std::string> read_small_file(const std::string& path, std::size_t max_bytes);
 
 /// Like read_small_file(), for text that people edit: removes a byte order mark, and converts all

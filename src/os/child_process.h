@@ -46,8 +46,9 @@ std::optional<std::string> call_in_child(const std::function<std::string()>& fun
 
 struct Output {
   std::string text;
-  /// The waitpid(2) status; the exit status is 127 if exec failed.
-  int status = 0;
+  /// The waitpid(2) status; the exit status is 127 if exec failed. nullopt if the program was
+  /// killed, because it has printed megabytes more than was collected.
+  std::optional<int> status;
 };
 
 enum class Until { end, line_end };

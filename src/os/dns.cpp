@@ -69,7 +69,7 @@ std::optional<Result<Addresses>> resolve_with_getent(const std::string& host, st
   const char* const command[] = {"getent", "ahosts", "--", host.c_str(), nullptr};
   const std::optional<Output> output = capture_output(command, Until::end, kMaxTextSize);
   constexpr int kCommandNotFound = 127;
-  if (!output || WEXITSTATUS(output->status) == kCommandNotFound) return std::nullopt;
+  if (!output || WEXITSTATUS(output->status.value_or(0)) == kCommandNotFound) return std::nullopt;
 
   Addresses all;
   for (std::string_view text = output->text; !text.empty();) {

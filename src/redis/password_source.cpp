@@ -50,12 +50,12 @@ Result<std::string> from_command(const std::string& command) {
   }
 
   std::string password = first_line(output->text);
-  if (output->status != 0) return Error{"--password-command " + describe_exit(output->status)};
+  if (!output->status || password.size() > kMaxPasswordBytes)
+    return Error{"--password-command printed more than 64 KiB"};
+  if (*output->status != 0) return Error{"--password-command " + describe_exit(*output->status)};
   if (output->text.empty()) return Error{"--password-command printed nothing"};
   if (password.empty())
     return Error{fmt::format("the output of --password-command: {}", kEmptyFirstLine)};
-  if (password.size() > kMaxPasswordBytes)
-    return Error{"--password-command printed more than 64 KiB"};
   return password;
 }
 

@@ -93,7 +93,8 @@ TEST_CASE("a password command may print more than a pipe holds") {
   };
   CHECK_EXIT(run_with("echo pw; head -c 200000 /dev/zero"), exit_with(0));
   CHECK(contains(run_with("echo pw; head -c 200000 /dev/zero; exit 3").err, "with status 3"));
-  CHECK(contains(run_with("head -c 200000 /dev/zero").err, "printed more than 64 KiB"));
+  for (const char* const command : {"head -c 200000 /dev/zero", "cat /dev/zero", "yes pw"})
+    CHECK_MESSAGE(contains(run_with(command).err, "printed more than 64 KiB"), command);
 }
 
 TEST_CASE("the lease survives a slow password command during a reconnect") {

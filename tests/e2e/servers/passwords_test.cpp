@@ -205,6 +205,28 @@ TEST_CASE("a password can be read from a FIFO, and a FIFO without a writer times
   CHECK(contains(no_writer.err, "timed out waiting for data"));
 }
 
+TEST_CASE("the time limit of a FIFO covers the whole file, even if data keeps arriving") {
+  RedisServer server;
+  const TempDir dir;
+  // The writer ends with SIGPIPE.
+  const char* const drip = R"((while printf '#'; do sleep 0.2; done > "$0" 2>&1 &); exec "$@")";
+
+  std::vector<Run> runs;
+  for (const std::string option : {"password-file", "config"}) {
+    const std::string pipe = dir.file(option);
+    REQUIRE(::mkfifo(pipe.c_str(), 0600) == 0);
+    runs.push_back(redlock(server, {"--" + option, pipe, "job", "true"})
+                       .under({"sh", "-c", drip, pipe})
+                       .start());
+  }
+
+  for (Run& run : runs) {
+    const ProcessResult& result = run.wait();
+    CHECK_EXIT(result, exit_with(78));
+    CHECK_MESSAGE(contains(result.err, "timed out waiting for data"), result.err);
+  }
+}
+
 TEST_CASE("a password command that fails, hangs or prints nothing causes exit status 77") {
   RedisServer server;
   struct Row {
