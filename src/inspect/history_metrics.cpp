@@ -16,7 +16,6 @@
 #include "redis/errors.h"
 #include "redis/server_config.h"
 #include "report/replace_file.h"
-#include "report/result_file.h"
 
 namespace redlock::inspect {
 namespace {
@@ -29,20 +28,14 @@ constexpr std::string_view kDueMetric = "redlock_history_due_timestamp_seconds";
 constexpr std::string_view kPausedMetric = "redlock_history_paused";
 constexpr std::string_view kServerMetric = "redlock_history_server_up";
 
-struct Gauge {
-  std::string_view name;
-  /// The HELP text. Never reword it: node_exporter drops a metric whose text differs between files.
-  std::string_view help;
-};
-
-constexpr Gauge kGauges[] = {
-    {kExportMetric, "Time of the last complete export; 0: none yet."},
-    {kSuccessMetric, "End of the last success on any host; 0: none yet."},
-    {kDurationMetric, "Time that the last success on any host took."},
-    {kRunningMetric, "Start of the run that holds the lock; 0: none."},
-    {kDueMetric, "Scheduled time for which the job still has to succeed."},
-    {kPausedMetric, "1 if the job is paused, otherwise 0."},
-    {kServerMetric, "1 if the last export could read the server, otherwise 0."},
+constexpr report::Metric kMetrics[] = {
+    {kExportMetric, "gauge", "Time of the last complete export; 0: none yet."},
+    {kSuccessMetric, "gauge", "End of the last success on any host; 0: none yet."},
+    {kDurationMetric, "gauge", "Time that the last success on any host took."},
+    {kRunningMetric, "gauge", "Start of the run that holds the lock; 0: none."},
+    {kDueMetric, "gauge", "Scheduled time for which the job still has to succeed."},
+    {kPausedMetric, "gauge", "1 if the job is paused, otherwise 0."},
+    {kServerMetric, "gauge", "1 if the last export could read the server, otherwise 0."},
 };
 
 /// The label `glob="..."` of the series in `line`; empty if it has none.
@@ -142,40 +135,25 @@ void HistoryMetrics::add_servers(const job::Problems& problems) {
 template <class Number>
 void HistoryMetrics::add_series(std::string_view metric, std::string labels, Number value) {
   if (!glob_label_.empty()) labels += ',' + glob_label_;
-  series_[metric] += fmt::format("{}{{{}}} {}\n", metric, labels, value);
+  series_[fmt::format("{}{{{}}}", metric, labels)] = fmt::to_string(value);
 }
 
 std::string HistoryMetrics::text(std::string_view before, WallTime now, bool is_complete) const {
-  const auto is_own_export = [this](std::string_view line) {
-    return line.starts_with(kExportMetric) && glob_label_of(line) == glob_label_;
-  };
-  const bool keeps_jobs =
-      !is_complete && std::ranges::any_of(split_words(before, "\n"), is_own_export);
+  report::MetricsFile file(kMetrics, before);
+  const std::string export_time =
+      std::string(kExportMetric) + (glob_label_.empty() ? "" : '{' + glob_label_ + '}');
+  const bool keeps_jobs = !is_complete && file.series().contains(export_time);
 
-  Series series = is_complete ? series_ : Series{{kServerMetric, series_.at(kServerMetric)}};
-  if (!keeps_jobs) {
-    const std::string labels = glob_label_.empty() ? "" : '{' + glob_label_ + '}';
-    const std::int64_t export_time = is_complete ? to_unix(now) : 0;
-    series[kExportMetric] = fmt::format("{}{} {}\n", kExportMetric, labels, export_time);
-  }
+  std::erase_if(file.series(), [&](const auto& series) {
+    return glob_label_of(series.first) == glob_label_ &&
+           (!keeps_jobs || series.first.starts_with(kServerMetric));
+  });
 
-  std::string text;
-  for (const std::string_view line : split_words(before, "\n")) {
-    const auto* const gauge = std::ranges::find(kGauges, report::metric_name(line), &Gauge::name);
-    if (gauge == std::end(kGauges)) {
-      text.append(line) += '\n';
-    } else if (!line.starts_with('#')) {
-      const bool is_kept = keeps_jobs && gauge->name != kServerMetric;
-      if (is_kept || glob_label_of(line) != glob_label_) series[gauge->name].append(line) += '\n';
-    }
+  for (const auto& series : series_) {
+    if (is_complete || series.first.starts_with(kServerMetric)) file.series().insert(series);
   }
-
-  // Writes the series grouped by metric, as the file format requires.
-  for (const auto& [name, help] : kGauges) {
-    if (series.contains(name))
-      text += fmt::format("# HELP {0} {1}\n# TYPE {0} gauge\n{2}", name, help, series[name]);
-  }
-  return text;
+  file.series().try_emplace(export_time, std::to_string(is_complete ? to_unix(now) : 0));
+  return file.text();
 }
 
 }  // namespace redlock::inspect

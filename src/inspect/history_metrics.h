@@ -1,7 +1,6 @@
 // --history --metrics-file: the state of all jobs, for the textfile collector of node_exporter.
 #pragma once
 
-#include <map>
 #include <string>
 #include <string_view>
 
@@ -11,6 +10,7 @@
 #include "job/find_jobs.h"
 #include "job/job.h"
 #include "job/problem.h"
+#include "report/metrics_file.h"
 
 namespace redlock::inspect {
 
@@ -32,9 +32,6 @@ class HistoryMetrics {
   int write(const job::ListingResult& listing, Log& log);
 
  private:
-  /// The lines of each metric, by its name.
-  using Series = std::map<std::string_view, std::string>;
-
   void add_job(const job::Job& job);
   /// Adds each server as up or down, by the `problems` of the listing. Required before text().
   void add_servers(const job::Problems& problems);
@@ -50,7 +47,7 @@ class HistoryMetrics {
   const config::Config& config_;
   /// The label `glob="..."` that is added to each series; empty if all jobs are exported.
   std::string glob_label_;
-  Series series_;
+  report::MetricsFile::Series series_;
   /// The unreadable records of the first job whose schedule is unknown.
   job::Problems record_problems_;
 };

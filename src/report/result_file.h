@@ -78,11 +78,6 @@ class Recorder {
 std::string result_text(const config::LockConfig& lock, const RunRecord& record,
                         const core::Verdict& verdict, const config::ProcessExit& end);
 
-/// The metric to which a series or a comment in a metrics file belongs; a view into `line`.
-std::string_view metric_name(std::string_view line);
-/// `LABEL="VALUE"`, with `value` sanitized and escaped.
-std::string metric_label(std::string_view label, std::string_view value);
-
 /// Returns the content `before` of the metrics file, updated for this run (metrics.cpp). Preserves
 /// the series of other locks and, if COMMAND did not run, the gauges of its last execution.
 std::string metrics_text(const config::LockConfig& lock, const RunRecord& record,

@@ -3,7 +3,7 @@
 #include <set>
 #include <string>
 
-#include "report/result_file.h"
+#include "report/metrics_file.h"
 
 namespace redlock::report::metric_label_test {
 namespace {
