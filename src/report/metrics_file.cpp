@@ -65,6 +65,9 @@ std::string metric_label(std::string_view label, std::string_view value) {
 
 MetricsFile::MetricsFile(std::span<const Metric> metrics, std::string_view content)
     : metrics_(metrics) {
+  // A last line without a newline was cut off, and node_exporter would reject the whole file.
+  content = content.substr(0, content.rfind('\n') + 1);  // npos + 1 is 0
+
   for (const std::string_view line : split_words(content, "\n")) {
     const std::size_t space = line.rfind(' ');
     if (std::ranges::count(metrics, metric_name(line), &Metric::name) == 0) {

@@ -14,7 +14,8 @@ namespace redlock::report {
 enum class WriteMode { exclusive, shared };
 
 /// The callback that produces the text which replace_file() writes. With WriteMode::shared,
-/// `before` is what the file contains now; with WriteMode::exclusive it is empty.
+/// `before` is what the file contains now; with WriteMode::exclusive it is empty. The result
+/// must not be empty.
 using ContentBuilder = std::function<std::string(const std::string& before)>;
 
 /// Replaces `path`, or appends to it if it is not a regular file. `path` must be the result of

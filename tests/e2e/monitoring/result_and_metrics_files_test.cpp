@@ -218,7 +218,7 @@ TEST_CASE("a bind-mounted result file is written in place") {
   SKIP_UNLESS(is_privileged());
   RedisServer server;
   const TempDir dir;
-  const std::string file = dir.write("result", "old");
+  const std::string file = dir.write("result", std::string(5'000, 'x'));
   const ProcessResult result = redlock(server, {"--result-file", file, "job", "true"})
                                    .under({"unshare", "--mount", "sh", "-c",
                                            "mount --bind \"$0\" \"$0\" && exec \"$@\"", file})
@@ -226,6 +226,41 @@ TEST_CASE("a bind-mounted result file is written in place") {
   CHECK_EXIT(result, exit_with(0));
   CHECK(result.err.empty());
   CHECK(parsed(read_file(file))["outcome"] == "success");
+}
+
+TEST_CASE("a file that is written in place keeps its content if the disk is full") {
+  SKIP_UNLESS(is_privileged());
+  RedisServer server;
+  const TempDir dir;
+  const TempDir disk;
+  const std::string file = dir.write("m", "");
+  // The disk has one page, and the metrics of the run do not fit into the rest of it.
+  const std::string before =
+      "# " + std::string(static_cast<std::size_t>(::getpagesize()) - 100, 'x') + "\nother 1\n";
+  dir.write("m.before", before);
+  const char* const script = R"(disk=$1; shift
+      mount -t tmpfs -o nr_blocks=1 none "$disk" && cp "$0.before" "$disk/m" &&
+      mount --bind "$disk/m" "$0" && "$@" && cat "$0")";
+
+  const ProcessResult result =
+      redlock(server, {"--metrics-file", file, "job", "true"})
+          .under({"unshare", "--mount", "sh", "-c", script, file, disk.path()})
+          .run();
+  CHECK_EXIT(result, exit_with(0));
+  CHECK_MESSAGE(contains(result.err, "No space left on device"), result.err);
+  CHECK(result.out == before);
+}
+
+TEST_CASE("a last line that was cut off is dropped from the metrics file") {
+  RedisServer server;
+  const TempDir dir;
+  const std::string file = dir.file("m");
+  for (const Launch& writer : {redlock(server, {"--metrics-file", file, "job", "true"}),
+                               redlock(server, {"--history", "--metrics-file", file})}) {
+    dir.write("m", "other 1\nredlock_cut_o");
+    CHECK_EXIT(writer.run(), exit_with(0));
+    CHECK(read_file(file).starts_with("other 1\n# HELP redlock_"));
+  }
 }
 
 TEST_CASE("output files may be symlinks or FIFOs, but not /dev/stdout") {
