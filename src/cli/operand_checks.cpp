@@ -10,6 +10,7 @@
 
 #include "base/assert.h"
 #include "base/files.h"
+#include "base/launchers.h"
 #include "base/secrets.h"
 #include "base/text.h"
 #include "cli/command_line.h"
@@ -108,40 +109,10 @@ bool is_relative_path(const std::string& name, const std::vector<std::string>& a
 
   // Recognize a script that was started with `sh SCRIPT` and re-executes itself under the lock.
   const auto runs_script = [&name](const std::string& shell, const std::string& script) {
-    return script == name && in_comma_list(file_name_of(shell), "sh,bash,dash,ksh,zsh");
+    return script == name && launcher_of(shell) == Launcher::shell;
   };
   const bool is_script = std::ranges::adjacent_find(args, runs_script) != args.end();
   return (slash != std::string::npos || is_script) && is_regular_file(name);
-}
-
-enum class Launcher {
-  none,
-  shell,
-  interpreter,  ///< its argument is a script, which it does not search in PATH
-  wrapper,      ///< its arguments are a command
-};
-
-constexpr std::string_view kShells = "sh,bash,dash,zsh,ksh,ksh93,mksh,ash,fish,csh,tcsh";
-constexpr std::string_view kInterpreters = "node,nodejs,deno,bun,luajit,java,pwsh,Rscript";
-/// Interpreters whose name may end in a version, as in python3.13. `node2` is more likely a host.
-constexpr std::string_view kVersionedInterpreters = "python,pypy,perl,ruby,php,lua,tclsh";
-constexpr std::string_view kWrappers =
-    "env,exec,sudo,doas,su,runuser,setpriv,gosu,su-exec,nice,ionice,chrt,taskset,numactl,nocache,"
-    "prlimit,timeout,time,nohup,setsid,stdbuf,unbuffer,chronic,cronic,flock,run-one,run-parts,"
-    "chroot,unshare,nsenter,systemd-run,systemd-cat,systemd-inhibit,xargs,xvfb-run,busybox,npx";
-
-Launcher launcher_of(std::string_view name) {
-  const std::string_view program = file_name_of(name);
-  // Treat a path as a program only in a bin directory; `team/php` or `/var/lock/php` is a name.
-  if (program != name && !name.substr(0, name.rfind('/')).ends_with("bin")) return Launcher::none;
-
-  if (in_comma_list(program, kShells)) return Launcher::shell;
-  if (in_comma_list(program, kWrappers)) return Launcher::wrapper;
-  const std::string_view unversioned =
-      program.substr(0, program.find_last_not_of("0123456789.") + 1);
-  const bool interprets =
-      in_comma_list(program, kInterpreters) || in_comma_list(unversioned, kVersionedInterpreters);
-  return interprets ? Launcher::interpreter : Launcher::none;
 }
 
 /// Whether NAME, although it looks like a program or URL, seems to be meant as the lock's name.
@@ -164,7 +135,11 @@ bool is_intended_name(Launcher launcher, const CommandLine& line) {
 /// share a lock, so that is an error unless the rest of `line` indicates that NAME is intended.
 void check_launcher(Settings& settings, const CommandLine& line) {
   const bool is_url = redis::is_url(*line.name);
-  const Launcher launcher = launcher_of(*line.name);
+  // Treat a path as a program only in a bin directory; `team/php` or `/var/lock/php` is a name.
+  const std::size_t slash = line.name->rfind('/');
+  const bool may_be_program =
+      slash == std::string::npos || line.name->substr(0, slash).ends_with("bin");
+  const Launcher launcher = may_be_program ? launcher_of(*line.name) : Launcher::none;
   if (line.rest.empty() || (!is_url && launcher == Launcher::none)) return;
 
   const std::string question = is_url ? "is -r missing?" : "is NAME missing?";

@@ -17,6 +17,7 @@ TEST_CASE("a COMMAND that delegates its work gets a warning with a remedy") {
            Words{"sudo", "-n", "docker", "exec", "app", "report"},
            Words{"env", "A=b", "timeout", "10m", "docker", "run", "image"},
            Words{"/bin/sh", "-c", "exec docker run image"},
+           Words{"chronic", "setsid", "docker", "run", "image"},
            Words{"kubectl", "exec", "pod", "--", "report"},
        }) {
     CAPTURE(command);
