@@ -33,8 +33,7 @@ core::WaitLimits scheduled_limits(const Settings& settings, core::WaitLimits lim
 
   // After `useful`, COMMAND could not start any more, or a run for the next occurrence may have.
   WaitLimit useful(until_next - to_duration(schedule::kLookAhead), Source::next_occurrence);
-  if (!lock.occurrence.max_delay.is_infinite()) {
-    const Duration until_late = until_due + lock.occurrence.max_delay;
+  if (const Duration until_late = lock.occurrence.until_late(now); !until_late.is_infinite()) {
     useful = std::min(useful, {until_late, Source::max_delay});
     if (lock.on_error == config::OnError::run && until_late > Duration())
       limits.fallback = {std::max(until_late - kFallbackLead, until_late / 2), Source::max_delay};

@@ -11,6 +11,7 @@
 #include "base/log.h"
 #include "base/strong.h"
 #include "base/time.h"
+#include "base/wall_time.h"
 #include "config/exit_code.h"
 #include "core/stop_sequence.h"
 #include "core/timing_limits.h"
@@ -78,6 +79,10 @@ struct OccurrenceConfig {
   std::optional<schedule::EitherDayTime> either_day_time = {};
 
   bool exists() const { return !id.empty(); }
+  /// The time from `now` to the end of --max-delay; negative after that.
+  Duration until_late(WallTimeMs now) const {
+    return max_delay.is_infinite() ? max_delay : to_duration(details.due - now) + max_delay;
+  }
 };
 
 /// A lease as COMMAND receives it in its environment.

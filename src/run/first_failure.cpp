@@ -8,6 +8,7 @@
 #include "os/clock.h"
 #include "os/entropy.h"
 #include "os/identity.h"
+#include "run/lease_parameters.h"
 #include "store/lease_scripts.h"
 #include "store/token.h"
 
@@ -47,15 +48,10 @@ void record_first_failure(const config::Config& config, const job::Job& job, int
 
   // Store nothing if the servers know the job, the run is late, or the lock is not known to be free
   // and unpaused. In the last two cases the run would have been skipped anyway.
-  const bool is_late = to_duration(now - occurrence.details.due) > occurrence.max_delay;
+  const bool is_late = occurrence.until_late(os::wall_now_ms()) < Duration();
   if (is_monitored || is_late || job.is_available != job::Answer::yes) return;
 
-  store::LeaseParameters lease;
-  lease.key = config.lock.key;
-  lease.slots = config.lock.slot_keys;
-  lease.run_id = os::random_id();
-  lease.occurrence = occurrence.id;
-  lease.details = occurrence.details;
+  store::LeaseParameters lease = lease_parameters(config, os::random_id());
   lease.token = [&lease, now](core::Attempt attempt) {
     return store::make_token(lease.run_id, attempt,
                              {.host = os::host_name(), .pid = ::getppid(), .since = now});
