@@ -1,8 +1,10 @@
 #include "run/preflight.h"
 
 #include <algorithm>
+#include <array>
 #include <functional>
 #include <string>
+#include <type_traits>
 
 #include "client/batch_client.h"
 #include "guard/nesting.h"
@@ -18,18 +20,22 @@
 namespace redlock::run {
 namespace {
 
-using JobQuery = std::function<std::string(const job::Job&, client::BatchClient&)>;
-
-/// Reads the job and returns `query`'s result, or "" if the child fails. It uses a child process
-/// because the client ignores signals while it waits, and the run must stay interruptible.
-std::string query_job(const config::Config& config, const ProcessContext& context,
-                      const JobQuery& query) {
+/// Reads the job and returns `query`'s result, or Answer() if the child fails. It uses a child
+/// process because the client ignores signals while it waits, and the run must stay interruptible.
+template <class Answer, class Query>
+Answer query_job(const config::Config& config, const ProcessContext& context, const Query& query) {
+  static_assert(std::is_trivially_copyable_v<Answer>);
   const auto read = [&] {
     client::BatchClient client(config.servers, config.lock.timing, context.tls.get(),
                                context.signals);
-    return query(job::read_job(config, client), client);
+    const Answer answer = query(job::read_job(config, client), client);
+    return std::string(reinterpret_cast<const char*>(&answer), sizeof answer);
   };
-  return os::call_in_child(read, Duration::infinite(), os::ChildDescriptors::kept).value_or("");
+
+  Answer answer{};
+  if (const auto bytes = os::call_in_child(read, Duration::infinite(), os::ChildDescriptors::kept))
+    bytes->copy(reinterpret_cast<char*>(&answer), sizeof answer);
+  return answer;
 }
 
 /// Whether an outer run holds the lock. REDLOCK_TOKEN alone does not prove that, because at(1) and
@@ -42,9 +48,9 @@ bool is_nested(const config::Config& config, const ProcessContext& context) {
     const auto is_held = [&job](const auto& lease) {
       return job.lock().is_running(lease.token.get());
     };
-    return std::ranges::any_of(leases, is_held) ? "held" : "";
+    return std::ranges::any_of(leases, is_held);
   };
-  return !query_job(config, context, find_lease).empty();
+  return query_job<bool>(config, context, find_lease);
 }
 
 /// An option on the command line that only the run that holds the lock can apply; empty if there is
@@ -59,27 +65,34 @@ std::string option_for_outer_run(const config::LockConfig& lock) {
   return {};
 }
 
-/// The results of resolve_exec_error(). They are text, because it runs in a child process.
-constexpr const char* kProceed = "proceed";
-constexpr const char* kFail = "";
+/// What a run does if its COMMAND cannot be executed.
+struct Decision {
+  enum class Action { fail, proceed, skip } action = Action::fail;
+  /// For `skip`: where and when the occurrence has succeeded, as a C string.
+  std::array<char, 1024> origin = {};
+};
 
-/// Decides the result of a run whose COMMAND cannot be executed. If its occurrence has already
-/// succeeded, returns where and when; otherwise kProceed or kFail.
-std::string resolve_exec_error(const config::Config& config, const job::Job& job,
-                               client::BatchClient& client) {
+Decision resolve_exec_error(const config::Config& config, const job::Job& job,
+                            client::BatchClient& client) {
   const bool is_done = config.lock.occurrence.exists() && job.occurrence &&
                        job.occurrence->state == job::OccurrenceStatus::State::done;
-  if (is_done) return report::origin_text(job.occurrence->starts.front());
+  if (is_done) {
+    Decision skip{Decision::Action::skip};
+    report::origin_text(job.occurrence->starts.front())
+        .copy(skip.origin.data(), skip.origin.size() - 1);
+    return skip;
+  }
 
   // Wait if the lock is held or paused, because a deployment may be replacing the program.
-  if (config.lock.wait > Duration() && job.is_available == job::Answer::no) return kProceed;
+  if (config.lock.wait > Duration() && job.is_available == job::Answer::no)
+    return {Decision::Action::proceed};
 
   // Check again, because such a deployment may have finished since the first check.
   const int error = predict_exec_error(config.tree.command.front());
-  if (error == 0) return kProceed;
+  if (error == 0) return {Decision::Action::proceed};
 
   record_first_failure(config, job, error, client);
-  return kFail;
+  return {Decision::Action::fail};
 }
 
 StepResult check_command(const config::Config& config, ProcessContext& context, Log& log) {
@@ -87,21 +100,21 @@ StepResult check_command(const config::Config& config, ProcessContext& context, 
   if (error == 0) return std::nullopt;
 
   const std::string problem = report::exec_error_text(config, error);
-  const std::string result =
-      query_job(config, context, std::bind_front(resolve_exec_error, std::cref(config)));
+  const auto decision =
+      query_job<Decision>(config, context, std::bind_front(resolve_exec_error, std::cref(config)));
 
-  if (result == kProceed) {
+  if (decision.action == Decision::Action::proceed) {
     log.warning(problem + "; checking again when the lock is acquired");
     context.rechecks_command = true;
     return std::nullopt;
   }
 
-  if (result == kFail) {
+  if (decision.action == Decision::Action::fail) {
     log.error(problem);
     return {{{core::Ending::not_executable, error}, {config::exec_failure_code(error)}}};
   }
 
-  log.warning(report::already_done_text(config.lock, result));
+  log.warning(report::already_done_text(config.lock, decision.origin.data()));
   log.warning(problem);
   notify_already_done(config.tree, config::get_process_env);
   return {{{core::Ending::already_done}, {0}}};
