@@ -2,6 +2,8 @@
 
 #include <utf8proc.h>
 
+#include <algorithm>
+
 namespace redlock {
 
 bool Character::is_unprintable() const {
@@ -34,14 +36,17 @@ std::string replace_characters(std::string_view text, bool (Character::*matches)
                                std::string (*replacement)(Character)) {
   std::string result;
   const char* unchanged = text.data();
-  while (!text.empty()) {
+  for (;;) {
+    // Skip visible ASCII characters without decoding them; they are almost all of the text.
+    text = {std::ranges::find_if(text, [](char c) { return c <= ' ' || c > '~'; }), text.end()};
+    if (text.empty()) return result.append(unchanged, text.data());
+
     const Character character = take_character(text);
     if (!(character.*matches)()) continue;
 
     result.append(unchanged, character.bytes.data()).append(replacement(character));
     unchanged = text.data();
   }
-  return result.append(unchanged, text.data());
 }
 
 std::string_view trim_spaces(std::string_view text) {

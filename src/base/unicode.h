@@ -25,6 +25,7 @@ struct Character {
 Character take_character(std::string_view& text);
 
 /// Returns `text` with each character that `matches` replaced by the result of `replacement`.
+/// Visible ASCII characters never match.
 std::string replace_characters(std::string_view text, bool (Character::*matches)() const,
                                std::string (*replacement)(Character));
 
