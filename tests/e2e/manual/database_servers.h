@@ -195,11 +195,12 @@ tcp_keepintvl = 1
                                            "--tmpdir=" + dir_.path(), "--innodb-log-file-size=4M"};
     initialize(as_owner({"mariadb-install-db"}).args(options).args({"--skip-test-db", "--force"}));
     // The default wait for a row is 50s. It is scaled down like the other times in the tests.
+    // Snapshot isolation is the default since MariaDB 11.6.2; "loose" lets a server lack it.
     start(as_owner({path_of("mariadbd")})
               .args(options)
               .args({socket, "--skip-grant-tables", "--skip-name-resolve",
                      network_ ? "--bind-address=" + Network::address(0) : "--skip-networking",
-                     "--innodb-lock-wait-timeout=1"}));
+                     "--innodb-lock-wait-timeout=1", "--loose-innodb-snapshot-isolation=ON"}));
 
     // Unlike real work, a SLEEP() of five seconds would notice that the client has disconnected.
     execute("CREATE FUNCTION slow() RETURNS integer BEGIN WHILE LOAD_FILE('" + dir_.file("finish") +
