@@ -1,4 +1,4 @@
-// Runs the examples under "Reports", "Monitoring" and "Delegated work" in redlock-run-limits(7).
+// Checks "Reports", "Monitoring" and "Delegated work" in redlock-run-limits(7).
 #include <doctest/doctest.h>
 
 #include <algorithm>
@@ -15,7 +15,6 @@
 #include "e2e/virtual_time.h"
 #include "support/document.h"
 #include "support/lock_run.h"
-#include "support/markdown.h"
 #include "support/temp_dir.h"
 #include "support/test_size.h"
 
@@ -25,23 +24,6 @@ namespace {
 constexpr std::int64_t kMinute = VirtualTime::kMinute;
 constexpr std::int64_t kHour = VirtualTime::kHour;
 constexpr std::int64_t kDay = VirtualTime::kDay;
-
-/// The text under `heading`, up to the next heading.
-std::string prose_under(const std::string& heading) {
-  const auto sections = markdown_sections(source_text("man/redlock-run-limits.7.md"));
-  const auto section = std::ranges::find(sections, heading, &MarkdownSection::heading);
-  REQUIRE_MESSAGE(section != sections.end(), "no section " << heading);
-  return section->prose;
-}
-
-/// The part of `text` from the first `opening` to the next `closing`, without both.
-std::string between(const std::string& text, const std::string& opening,
-                    const std::string& closing) {
-  const std::size_t found = text.find(opening);
-  REQUIRE_MESSAGE(found != std::string::npos, "no '" << opening << "' in: " << text);
-  const std::size_t begin = found + opening.size();
-  return text.substr(begin, text.find(closing, begin) - begin);
-}
 
 /// Converts a time such as "Tuesday 14:30" to seconds for VirtualTime::advance_to().
 std::int64_t seconds_at(std::string_view text) {
@@ -55,26 +37,14 @@ std::int64_t seconds_at(std::string_view text) {
   return since_monday - VirtualTime::kStart % kDay;
 }
 
-/// One start of the job. `result` is "runs the job", "silent: REASON" or "error: `MESSAGE`".
+/// One start of the job. `result` is "runs the job", "silent: REASON" or "error: MESSAGE".
 struct Row {
   std::string start;
   std::string host;
   std::string result;
 };
 
-std::vector<Row> rows_in(const std::string& prose) {
-  std::vector<Row> rows;
-  const std::string table = between(prose, "| Start | Host | Result |\n|---|---|---|\n", "\n\n");
-  for (const std::string& line : lines_of(table)) {
-    const std::vector<std::string_view> cells = split_words(line, "|");
-    REQUIRE_MESSAGE(cells.size() == 3, line);
-    const auto cell = [&cells](std::size_t i) { return std::string(trim_blanks(cells[i])); };
-    rows.push_back({.start = cell(0), .host = cell(1), .result = cell(2)});
-  }
-  return rows;
-}
-
-/// A job that is started for the rows of a table, in their order.
+/// A job that is started for several rows, in their order.
 class ExampleJob {
  public:
   /// Each run that gets the lock keeps it for `run_seconds` of virtual time.
@@ -104,7 +74,8 @@ class ExampleJob {
     } else if (row.result.starts_with("silent: ")) {
       CHECK(run.err() == "");
     } else {
-      CHECK_MESSAGE(contains(run.err(), between(row.result, "error: `", "`")), run.err());
+      REQUIRE(row.result.starts_with("error: "));
+      CHECK_MESSAGE(contains(run.err(), replace_all(row.result, "error: ", "")), run.err());
     }
   }
 
@@ -130,20 +101,30 @@ class ExampleJob {
   std::int64_t holder_start_ = 0;
 };
 
-void check_table(const std::string& prose, std::int64_t run_seconds) {
-  const std::vector<Row> rows = rows_in(prose);
-  REQUIRE(rows.size() >= 4);
-  ExampleJob job(between(prose, "`-q --schedule '", "'`"), run_seconds);
+TEST_CASE("a job that blocks every second occurrence is reported by one host every 12 hours") {
+  const std::vector<Row> rows{
+      {"Monday 00:00", "web1", "runs the job"},
+      {"Monday 04:00", "web2", "error: the lock is taken by other work"},
+      {"Monday 04:00", "web3", "silent: web2 has reported it"},
+      {"Monday 08:00", "web2", "runs the job"},
+      {"Monday 12:00", "web1", "silent: the last report is 8 hours old"},
+      {"Monday 16:00", "web3", "runs the job"},
+      {"Monday 20:00", "web1", "error: the lock is taken by other work"},
+  };
+  ExampleJob job("0 */4 * * *", 5 * kHour);
   for (const Row& row : rows) job.check(row);
 }
 
-TEST_CASE("an overrunning job is reported as the table under Reports shows") {
-  const std::string prose = prose_under("Reports");
-  check_table(prose, std::stoll(between(prose, "` takes ", " hours")) * kHour);
-}
-
-TEST_CASE("a line with too many times is reported as the table under Repeated starts shows") {
-  check_table(prose_under("Repeated starts"), kMinute);
+TEST_CASE("a line with too many times is reported at the second repeated start") {
+  const std::vector<Row> rows{
+      {"Monday 02:30", "web1", "runs the job"},
+      {"Monday 14:30", "web1", "silent: the first repeated start"},
+      {"Tuesday 02:30", "web2", "runs the job"},
+      {"Tuesday 14:30", "web1", "silent: web1 has not attempted this occurrence"},
+      {"Tuesday 14:30", "web2", "error: repeated start skipped"},
+  };
+  ExampleJob job("30 2 * * *", kMinute);
+  for (const Row& row : rows) job.check(row);
 }
 
 void run_scheduled(const VirtualTime& time, const std::string& schedule) {

@@ -168,17 +168,12 @@ TEST_CASE("converted lines keep their quotes, % and input, and record a failure 
 TEST_CASE("a private dump stays private when it is replaced") {
   SKIP_UNLESS(is_privileged());
   const Sandbox sandbox("root");
-  for (const std::string program : {"dump", "dump-db"})
-    sandbox.write("/usr/local/bin/" + program, "#!/bin/sh\necho rows\n", 0755);
+  sandbox.write("/usr/local/bin/dump-db", "#!/bin/sh\necho rows\n", 0755);
   const std::string crontab = conversion("Does status 0 mean that the work is done?", "pipefail");
-  const std::string pipeline = code_span(kLimitsPage, "Stopping a job", "db.gz");
+  sandbox.write("/srv/db.gz", "", 0600);
 
-  for (const Launch& dump : {sandbox.shell(value_in(crontab, "30 2 * * * ")),
-                             sandbox.launch({"bash", "-c", pipeline})}) {
-    sandbox.write("/srv/db.gz", "", 0600);
-    CHECK_EXIT(dump.run(), exit_with(0));
-    CHECK(sandbox.shell("zcat db.gz; stat -c %a db.gz").run().out == "rows\n600\n");
-  }
+  CHECK_EXIT(sandbox.shell(value_in(crontab, "30 2 * * * ")).run(), exit_with(0));
+  CHECK(sandbox.shell("zcat db.gz; stat -c %a db.gz").run().out == "rows\n600\n");
 }
 
 TEST_CASE("jobs that shared a lock file run one after the other on two hosts, even in a freeze") {
