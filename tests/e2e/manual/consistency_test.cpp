@@ -238,7 +238,8 @@ TEST_CASE("every crontab example sets the same PATH, which has the system direct
       CHECK_MESSAGE(match.str(1) == expected, path);
     }
   }
-  CHECK(seen >= 10);
+  // The first job on four pages, a file in /etc/cron.d, Ansible and whenever.
+  CHECK(seen == 7);
 }
 
 TEST_CASE("the manual mentions CONFIG REWRITE only to advise against it") {

@@ -185,7 +185,7 @@ TEST_CASE("jobs that shared a lock file run one after the other on two hosts, ev
       "#!/bin/sh\necho begin >> ran\nuntil [ -e go ]; do sleep 0.02; done\necho end >> ran\n",
       0755);
   sandbox.install_stub("/srv/vacuum");
-  const std::string crontab = conversion("Jobs that share a lock file", "redlock-run ");
+  const std::string crontab = with_path(conversion("Jobs that share a lock file", "redlock-run "));
   const std::string zone = NightlyZones().first_night();
 
   // Without its second line, the first host cannot get both jobs.
