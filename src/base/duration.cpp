@@ -29,12 +29,6 @@ constexpr Unit kUnits[] = {
     {"y,year,years", 31'557'600 * kSecond},
 };
 
-std::string_view take_digits(std::string_view& text) {
-  const std::string_view digits = text.substr(0, text.find_first_not_of("0123456789"));
-  text.remove_prefix(digits.size());
-  return digits;
-}
-
 /// The fraction of the unit that the `digits` after a decimal point denote, rounded up.
 Duration fraction_of_unit(std::string_view digits, std::int64_t unit_ns) {
   std::int64_t ns = 0;
@@ -53,33 +47,21 @@ Duration fraction_of_unit(std::string_view digits, std::int64_t unit_ns) {
 /// Consumes a number and its unit. The unit defaults to seconds, but only if the number is the
 /// entire input: `1h30` usually means 90 minutes, but systemd reads it as 1h30s.
 std::optional<Duration> take_part(std::string_view& text, bool is_first) {
-  std::int64_t whole = 0;
-  if (text.front() != '.') {
-    const std::optional<std::int64_t> digits = parse_integer<std::int64_t>(take_digits(text));
-    if (!digits) return std::nullopt;
-    whole = *digits;
-  }
+  const std::optional<std::int64_t> whole =
+      text.starts_with('.') ? 0 : parse_integer<std::int64_t>(take_while(text, is_digit));
+  const bool has_point = skip_char(text, '.');
+  const std::string_view fraction = take_while(text, is_digit);
+  if (!whole || (has_point && fraction.empty())) return std::nullopt;
 
-  std::string_view fraction;
-  if (!text.empty() && text.front() == '.') {
-    text.remove_prefix(1);
-    fraction = take_digits(text);
-    if (fraction.empty()) return std::nullopt;
-  }
-
+  const bool is_entire_input = is_first && text.empty();
   const std::string_view name = text.substr(0, text.find_first_of("0123456789."));
-  std::int64_t unit_ns = 0;
-  if (name.empty()) {
-    if (!is_first || !text.empty()) return std::nullopt;
-    unit_ns = kSecond;
-  }
-  for (const Unit& unit : kUnits) {
-    if (in_comma_list(trim_blanks(name), unit.names)) unit_ns = unit.ns;
-  }
-  if (unit_ns == 0) return std::nullopt;
-
   text.remove_prefix(name.size());
-  return Duration::nanoseconds(whole) * unit_ns + fraction_of_unit(fraction, unit_ns);
+
+  for (const Unit& unit : kUnits) {
+    if (in_comma_list(is_entire_input ? "s" : trim_blanks(name), unit.names))
+      return Duration::nanoseconds(*whole) * unit.ns + fraction_of_unit(fraction, unit.ns);
+  }
+  return std::nullopt;
 }
 
 }  // namespace
@@ -90,13 +72,11 @@ std::optional<Duration> parse_duration(std::string_view text) {
   if (text.empty()) return std::nullopt;
 
   Duration sum;
-  bool first = true;
-  while (!text.empty()) {
-    const std::optional<Duration> part = take_part(text, first);
+  for (bool is_first = true; !text.empty(); is_first = false) {
+    const std::optional<Duration> part = take_part(text, is_first);
     if (!part) return std::nullopt;
     sum = sum + *part;
     if (sum.is_infinite()) return std::nullopt;
-    first = false;
   }
   return sum;
 }

@@ -49,6 +49,20 @@ inline std::string_view take_field(std::string_view& text, std::string_view sepa
   return field;
 }
 
+/// Returns the leading characters that satisfy `predicate`, and removes them from `text`.
+inline std::string_view take_while(std::string_view& text, bool (*predicate)(char)) {
+  const std::string_view prefix(text.begin(), std::ranges::find_if_not(text, predicate));
+  text.remove_prefix(prefix.size());
+  return prefix;
+}
+
+/// Removes `c` from the start of `text`, or returns false.
+inline bool skip_char(std::string_view& text, char c) {
+  if (!text.starts_with(c)) return false;
+  text.remove_prefix(1);
+  return true;
+}
+
 /// The non-empty parts of `text` between any of `separators`, as views into `text`.
 inline std::vector<std::string_view> split_words(std::string_view text,
                                                  std::string_view separators = " \t\n") {

@@ -65,7 +65,7 @@ bool consists_of(std::string_view text, std::string_view characters) {
 
 /// Parses a decimal number. Like Kubernetes, accepts a leading plus sign and up to 63 bits.
 std::optional<std::uint64_t> parse_number(std::string_view text) {
-  if (text.starts_with('+')) text.remove_prefix(1);
+  skip_char(text, '+');
   const auto number = parse_integer<std::uint64_t>(text);
   return number && *number <= INT64_MAX ? number : std::nullopt;
 }

@@ -1,6 +1,5 @@
 #include "schedule/posix_tz.h"
 
-#include <algorithm>
 #include <cstddef>
 
 #include "base/text.h"
@@ -15,18 +14,6 @@ constexpr unsigned kMaxRuleHours = 167;
 
 bool is_quotable(char c) {
   return is_letter(c) || is_digit(c) || c == '+' || c == '-';
-}
-
-std::string_view take_while(std::string_view& text, bool (*predicate)(char)) {
-  const std::string_view prefix(text.begin(), std::ranges::find_if_not(text, predicate));
-  text.remove_prefix(prefix.size());
-  return prefix;
-}
-
-bool skip_char(std::string_view& text, char c) {
-  if (!text.starts_with(c)) return false;
-  text.remove_prefix(1);
-  return true;
 }
 
 bool skip_number(std::string_view& text, unsigned min, unsigned max) {
