@@ -5,7 +5,6 @@
 #include <CLI/Formatter.hpp>
 #include <algorithm>
 #include <iterator>
-#include <map>
 #include <string_view>
 
 #include "base/text.h"
@@ -43,9 +42,8 @@ std::string unescape(std::string arg) {
 std::string unknown_option(const std::string& arg) {
   const std::string name = unescape(arg).substr(0, option_name_size(arg));
   if (name == "--" && arg.starts_with("--")) return "-- and NAME must be separate arguments";
-  for (const Option& option : all_options()) {
-    if (!in_comma_list(name, option.names)) continue;
-    const char* const rest = option.value_name.empty() ? "the text after it" : "its value";
+  if (const Option* const option = find_option(name)) {
+    const char* const rest = option->value_name.empty() ? "the text after it" : "its value";
     return name + " and " + rest + " must be separate arguments";
   }
 
@@ -90,37 +88,29 @@ bool may_occur(const Option& option, const std::vector<std::string_view>& args) 
   return false;
 }
 
-class OptionParser {
- public:
-  explicit OptionParser(const std::vector<std::string>& args) {
-    std::vector<std::string_view> candidates;
-    std::copy_if(args.begin(), args.end(), std::back_inserter(candidates), is_option);
+void declare_options(CLI::App& app, const std::vector<std::string>& args) {
+  std::vector<std::string_view> candidates;
+  std::copy_if(args.begin(), args.end(), std::back_inserter(candidates), is_option);
 
-    app_.set_help_flag();
-    app_.allow_extras()->prefix_command();
-    for (const Option& option : all_options()) {
-      // Skip options that do not occur: registering all would take most of the time for parsing.
-      if (!may_occur(option, candidates)) continue;
-      CLI::Option* const added = app_.add_option(std::string(option.names));
-      added->expected(option.value_name.empty() ? 0 : 1)->take_all();
-      declarations_[added] = &option;
-    }
+  app.set_help_flag();
+  app.allow_extras()->prefix_command();
+  for (const Option& option : all_options()) {
+    // Skip options that do not occur: registering all would take most of the time for parsing.
+    if (!may_occur(option, candidates)) continue;
+    CLI::Option* const added = app.add_option(std::string(option.names));
+    added->expected(option.value_name.empty() ? 0 : 1)->take_all();
   }
+}
 
-  /// Moves the known options before the next operand from `pending` to `line`.
-  void parse(std::vector<std::string>& pending, CommandLine& line) {
-    app_.parse(pending);
-    for (CLI::Option* const parsed : app_.parse_order()) {
-      for (const std::string& text : parsed->results())
-        add_value(line, *declarations_[parsed], text);
-      parsed->clear();  // or a repeated option, which parse_order() lists again, is added twice
-    }
+/// Moves the known options before the next operand from `pending` to `line`.
+void take_options(CLI::App& app, std::vector<std::string>& pending, CommandLine& line) {
+  app.parse(pending);
+  for (CLI::Option* const parsed : app.parse_order()) {
+    const Option& option = *find_option(parsed->get_name());
+    for (const std::string& text : parsed->results()) add_value(line, option, text);
+    parsed->clear();  // or a repeated option, which parse_order() lists again, is added twice
   }
-
- private:
-  CLI::App app_;
-  std::map<const CLI::Option*, const Option*> declarations_;
-};
+}
 
 }  // namespace
 
@@ -130,11 +120,12 @@ CommandLine parse_command_line(const std::vector<std::string>& args) {
   std::transform(args.rbegin(), args.rend(), std::back_inserter(pending), escape);
   const auto at_end = [&] { return pending.size() <= 1; };
 
-  OptionParser parser(args);
+  CLI::App app;
+  declare_options(app, args);
   CommandLine line;
   for (; !at_end(); pending.pop_back()) {
     if (!line.name || line.has_action) {
-      if (is_option(pending.back())) parser.parse(pending, line);
+      if (is_option(pending.back())) take_options(app, pending, line);
       if (!at_end() && is_option(pending.back())) {
         line.errors.push_back(unknown_option(pending.back()));
         continue;

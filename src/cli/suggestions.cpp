@@ -132,17 +132,16 @@ std::string suggest(std::string_view as_option, Origin origin) {
        {file_hint, find_hint(kHints, as_option), flock_option_error(as_option)}) {
     if (!hint.empty()) return std::string("; ").append(hint);
   }
-  for (const Option& option : all_options()) {
-    if (origin != Origin::command_line && option.name() == as_option && !option.is_presettable())
-      return "; this option is valid only on the command line";
-  }
 
-  std::string best = similar_name(normalize_key(as_option), origin);
+  const Option* const option = find_option(as_option);
+  const bool is_main_name = option != nullptr && option->name() == as_option;
+  if (is_main_name && origin != Origin::command_line && !option->is_presettable())
+    return "; this option is valid only on the command line";
+
   // For an alias, suggest the main name, because aliases are valid only on the command line.
-  for (const Option& option : all_options()) {
-    if (as_option != option.name() && in_comma_list(as_option, option.names))
-      best = spelling(option, origin);
-  }
+  const bool is_alias = option != nullptr && !is_main_name;
+  const std::string best =
+      is_alias ? spelling(*option, origin) : similar_name(normalize_key(as_option), origin);
   return best.empty() ? "" : "; did you mean " + best + "?";
 }
 
