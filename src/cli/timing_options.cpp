@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <optional>
+#include <ranges>
 
 #include "base/assert.h"
 #include "base/duration.h"
@@ -53,18 +54,12 @@ Duration auto_ttl(const Settings& settings, config::GetEnv get_env) {
 
 /// Finds the shortest TTL, in whole seconds, that fits the other options; kMaxTtl must fit them.
 /// Binary search works because the sum of the defaults grows more slowly than the TTL.
-std::int64_t shortest_ttl_seconds(const Settings& settings) {
-  std::int64_t invalid = 0;
-  std::int64_t valid = core::kMaxTtl.ms() / 1000;
-  while (valid - invalid > 1) {
-    const std::int64_t middle = (invalid + valid) / 2;
-    if (is_valid_ttl(settings, Duration::seconds(middle))) {
-      valid = middle;
-    } else {
-      invalid = middle;
-    }
-  }
-  return valid;
+int shortest_ttl_seconds(const Settings& settings) {
+  constexpr int kMaxSeconds = whole_seconds(core::kMaxTtl).count();
+  const auto is_too_short = [&settings](int seconds) {
+    return !is_valid_ttl(settings, Duration::seconds(seconds));
+  };
+  return *std::ranges::partition_point(std::views::iota(1, kMaxSeconds + 1), is_too_short);
 }
 
 std::string timing_error_text(const Settings& settings, core::TimingError error) {
@@ -113,12 +108,10 @@ void resolve_timing(Settings& settings, config::GetEnv get_env) {
   // all jobs need.
   const bool is_auto = !settings.ttl && settings.servers.urls.size() == 1 &&
                        (settings.requests_auto_ttl || defaults_to_auto(settings));
-  if (is_auto) {
-    lock.timing = with_options(settings, core::Timing::for_auto_ttl(auto_ttl(settings, get_env)));
-  } else {
-    const Duration ttl = settings.ttl.value_or(core::kDefaultTtl);
-    lock.timing = with_options(settings, core::Timing::for_ttl(ttl));
-  }
+  const core::Timing defaults =
+      is_auto ? core::Timing::for_auto_ttl(auto_ttl(settings, get_env))
+              : core::Timing::for_ttl(settings.ttl.value_or(core::kDefaultTtl));
+  lock.timing = with_options(settings, defaults);
   if (is_auto && !settings.schedule)
     lock.scheduled_timing = with_options(settings, core::Timing::for_auto_ttl(core::kMaxAutoTtl));
 
