@@ -32,7 +32,7 @@ Result<std::string> system_zone() {
 }
 
 Result<std::string> named_zone(std::string_view variable, std::string_view name) {
-  if (name.starts_with(':')) name.remove_prefix(1);
+  skip_char(name, ':');
   if (name.empty() || is_utc_name(name)) return std::string(kUtcRule);
   if (name == kSystemZoneFile) return system_zone();
 

@@ -7,6 +7,7 @@
 #include "base/result.h"
 #include "base/wall_time.h"
 #include "schedule/expression.h"
+#include "schedule/occurrence.h"
 #include "schedule/utc_offset.h"
 
 namespace redlock::schedule {
@@ -22,15 +23,17 @@ class Timetable {
                                  DstRule dst_rule);
 
   /// The earliest scheduled time after `time`.
-  WallTime first_after(WallTime time) const;
+  WallTime first_after(WallTime time) const { return occurrence_at(time).next_due; }
   /// The latest scheduled time at or before `time`.
-  WallTime last_until(WallTime time) const;
+  WallTime last_until(WallTime time) const { return occurrence_at(time).due; }
   /// The occurrence ID of last_until(`time`).
-  std::string id_at(WallTime time) const;
+  std::string id_at(WallTime time) const { return occurrence_at(time).id; }
 
  private:
   Timetable(const Expression& expression, UtcOffset zone)
       : expression_(expression), zone_(std::move(zone)) {}
+
+  Occurrence occurrence_at(WallTime time) const;
 
   Expression expression_;
   UtcOffset zone_;
