@@ -17,7 +17,6 @@ namespace redlock::inspect {
 namespace {
 
 enum OverviewColumn : std::size_t { kName, kState, kLastRun, kTook, kNext, kHost, kColumnCount };
-using Widths = std::array<std::size_t, kColumnCount>;
 
 constexpr std::size_t kGap = 2;
 /// The HOST and NAME columns are not narrowed below these widths to make the table fit.
@@ -76,16 +75,13 @@ void Overview::add(const job::Job& job) {
 }
 
 std::string Overview::text(std::optional<std::size_t> columns, bool is_coloured) const {
-  if (rows_.empty()) return "";
+  if (rows_.size() == 1) return "";
 
-  const Row headings{job::JobState::ok, {"NAME", "STATE", "LAST RUN", "TOOK", "NEXT", "HOST"}};
-  Widths widths{};
-  const auto widen = [&widths](const Row& row) {
+  std::array<std::size_t, kColumnCount> widths{};
+  for (const Row& row : rows_) {
     for (std::size_t i = 0; i < kColumnCount; ++i)
       widths.at(i) = std::max(widths.at(i), display_width(row.cells[i]));
-  };
-  widen(headings);
-  std::ranges::for_each(rows_, widen);
+  }
 
   std::size_t fixed = kGap * (kColumnCount - 1);
   for (std::size_t i = kState; i < kHost; ++i) fixed += widths.at(i);
@@ -99,7 +95,7 @@ std::string Overview::text(std::optional<std::size_t> columns, bool is_coloured)
   }
 
   std::string text;
-  const auto add_row = [&](const Row& row) {
+  for (const Row& row : rows_) {
     const std::optional<report::Severity> severity = severity_of(row.state);
     for (std::size_t i = 0; i < kHost; ++i) {
       const std::string& cell = row.cells[i];
@@ -115,10 +111,7 @@ std::string Overview::text(std::optional<std::size_t> columns, bool is_coloured)
       }
     }
     text += shortened_host(row.cells[kHost], room - widths[kName]) + '\n';
-  };
-
-  add_row(headings);
-  std::ranges::for_each(rows_, add_row);
+  }
   return text;
 }
 

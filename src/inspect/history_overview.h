@@ -25,7 +25,9 @@ class Overview {
     std::vector<std::string> cells;
   };
 
-  std::vector<Row> rows_;
+  /// The headings, then one row per job.
+  std::vector<Row> rows_{
+      {job::JobState::ok, {"NAME", "STATE", "LAST RUN", "TOOK", "NEXT", "HOST"}}};
 };
 
 }  // namespace redlock::inspect
