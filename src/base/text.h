@@ -84,9 +84,8 @@ inline bool in_comma_list(std::string_view name, std::string_view list) {
 
 /// Whether `word` has the form of a shell's variable assignment, `NAME=VALUE`.
 inline bool is_assignment(std::string_view word) {
-  const auto end = std::ranges::find_if_not(
-      word, [](char c) { return is_letter(c) || is_digit(c) || c == '_'; });
-  return end != word.begin() && end != word.end() && *end == '=';
+  const auto is_in_name = [](char c) { return is_letter(c) || is_digit(c) || c == '_'; };
+  return !take_while(word, is_in_name).empty() && word.starts_with('=');
 }
 
 /// Removes spaces and tabs from both ends.

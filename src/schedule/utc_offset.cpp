@@ -8,7 +8,6 @@
 #include <ctime>
 #include <map>
 #include <memory>
-#include <string>
 #include <utility>
 
 #include "base/assert.h"
