@@ -28,9 +28,7 @@ std::optional<std::uint64_t> parse_variable(const char* text) {
 /// its job, and after a container restart, this process can be the PID 1 that an old token names.
 bool is_unrelated_run(const store::Holder& outer) {
   const auto pid = static_cast<pid_t>(outer.pid);
-  char name[16] = "";
-  os::process_name(pid, name);
-  if (!std::string_view(name).starts_with("redlock-")) return false;
+  if (!std::string_view(os::process_name(pid).data()).starts_with("redlock-")) return false;
 
   for (pid_t ancestor = ::getpid(); ancestor > 1;) {
     if (ancestor == pid) return false;

@@ -17,6 +17,7 @@
 #include <cstring>
 #include <string_view>
 
+#include "base/text.h"
 #include "base/unique_fd.h"
 #include "os/procfs.h"
 
@@ -111,16 +112,12 @@ bool for_each_member(int directory, const Visit& visit, int depth = 0) {
 
 /// Whether `pid` is in the cgroup `name` or a descendant of it; true if unknown.
 bool is_member(pid_t pid, const char* name) {
-  std::array<char, 4096> text;
-  const std::size_t got = read_process_file(pid, "cgroup", text.data(), text.size());
-  if (got == 0 || got == text.size() - 1) return true;
+  std::array<char, 4096> buffer;
+  std::string_view text = read_process_file(pid, "cgroup", buffer);
+  if (text.empty() || text.size() == buffer.size() - 1) return true;
 
-  const std::size_t length = std::strlen(name);
-  const char* at = std::strstr(text.data(), name);
-  while (at != nullptr) {
-    const char after = at[length];
-    if (at[-1] == '/' && (after == '/' || after == '\n')) return true;
-    at = std::strstr(at + length, name);
+  while (!text.empty()) {
+    if (take_field(text, "/\n") == name) return true;
   }
   return false;
 }

@@ -65,29 +65,21 @@ Path children_path(pid_t pid, pid_t thread) {
   return Path() << get_root().prefix << pid << "/task/" << thread << "/children";
 }
 
-std::size_t read_file(const Path& path, char* text, std::size_t size) {
+std::string_view read_file(const Path& path, std::span<char> buffer) {
   const UniqueFd file(::openat(get_root().base, path.data(), O_RDONLY | O_CLOEXEC));
-  const ssize_t got = file ? ::read(file.get(), text, size - 1) : -1;
+  const ssize_t got = file ? ::read(file.get(), buffer.data(), buffer.size() - 1) : -1;
   if (got < 0) count_failed_read();
-  const std::size_t length = got > 0 ? static_cast<std::size_t>(got) : 0;
-  text[length] = '\0';
-  return length;
-}
-
-/// Reads the file into `text`, with a trailing NUL. Returns false if it is empty or unreadable.
-template <std::size_t Size>
-bool read_file(const Path& path, std::array<char, Size>& text) {
-  return read_file(path, text.data(), Size) > 0;
+  return {buffer.data(), got > 0 ? static_cast<std::size_t>(got) : 0};
 }
 
 /// Parses /proc/PID/stat. Missing fields are zero.
-ProcessStat parse_stat(const char* text) {
+ProcessStat parse_stat(std::string_view text) {
   // Skip to the last ')', because the process name is in parentheses and may itself contain some.
-  const char* const name_end = std::strrchr(text, ')');
-  if (name_end == nullptr || name_end[1] == '\0' || name_end[2] == '\0') return {};
+  const std::size_t name_end = text.rfind(')');
+  if (name_end == std::string_view::npos || name_end + 2 >= text.size()) return {};
 
   // Field 3 is the state, 4 the parent, 20 the number of threads and 22 the start time.
-  std::string_view rest = name_end + 2;
+  std::string_view rest = text.substr(name_end + 2);
   ProcessStat stat;
   stat.state = take_field(rest, " ").front();
   stat.parent = parse_integer<pid_t>(take_field(rest, " ")).value_or(0);
@@ -100,11 +92,10 @@ ProcessStat parse_stat(const char* text) {
 
 /// Whether procfs belongs to this PID namespace, that is, agrees with getpid() and getppid().
 bool matches_pid_namespace() {
-  std::array<char, 512> text;
-  if (!read_file(path_of("self", "stat"), text)) return false;
-  std::string_view rest = text.data();
-  return parse_integer<pid_t>(take_field(rest, " ")) == ::getpid() &&
-         parse_stat(text.data()).parent == ::getppid();
+  std::array<char, 512> buffer;
+  const std::string_view text = read_file(path_of("self", "stat"), buffer);
+  return !text.empty() && parse_integer<pid_t>(text.substr(0, text.find(' '))) == ::getpid() &&
+         parse_stat(text).parent == ::getppid();
 }
 
 /// Mounts a procfs without a mount point, and returns its descriptor; invalid on failure. Uses
@@ -170,8 +161,8 @@ std::size_t read_numbers(int base, const char* path, pid_t* numbers, std::size_t
   return count;
 }
 
-std::size_t read_process_file(pid_t pid, const char* file, char* text, std::size_t size) {
-  return read_file(path_of(pid, file), text, size);
+std::string_view read_process_file(pid_t pid, const char* file, std::span<char> buffer) {
+  return read_file(path_of(pid, file), buffer);
 }
 
 std::size_t newest_children(pid_t* children, std::size_t capacity) {
@@ -186,9 +177,8 @@ std::size_t newest_children(pid_t* children, std::size_t capacity) {
 }
 
 ProcessStat process_stat(pid_t pid) {
-  std::array<char, 512> text;
-  if (!read_file(path_of(pid, "stat"), text)) return {};
-  return parse_stat(text.data());
+  std::array<char, 512> buffer;
+  return parse_stat(read_process_file(pid, "stat", buffer));
 }
 
 Listing listing() {
@@ -245,19 +235,18 @@ bool descends_from(pid_t pid, pid_t ancestor) {
 }
 
 bool waits_for_child(pid_t pid) {
-  std::array<char, 64> text;
+  std::array<char, 64> buffer;
   // The kernel function that the process is blocked in; "0" if it is running or access is denied.
-  if (!read_file(path_of(pid, "wchan"), text)) return true;
+  const std::string_view function = read_process_file(pid, "wchan", buffer);
   // Most shells block in wait(2), but zsh waits for SIGCHLD in sigsuspend(2).
-  return std::strcmp(text.data(), "0") == 0 || std::strncmp(text.data(), "do_wait", 7) == 0 ||
-         std::strstr(text.data(), "sigsuspend") != nullptr;
+  return function.empty() || function == "0" || function.starts_with("do_wait") ||
+         function.find("sigsuspend") != std::string_view::npos;
 }
 
 std::optional<std::uint64_t> pending_signals_of(pid_t pid) {
   constexpr std::string_view kLabel = "\nShdPnd:\t";
-  std::array<char, 4096> text;
-  const std::size_t length = read_process_file(pid, "status", text.data(), text.size());
-  const std::string_view all(text.data(), length);
+  std::array<char, 4096> buffer;
+  const std::string_view all = read_process_file(pid, "status", buffer);
   const std::size_t label = all.find(kLabel);
   if (label == std::string_view::npos) return std::nullopt;
 
@@ -267,20 +256,17 @@ std::optional<std::uint64_t> pending_signals_of(pid_t pid) {
   return bits << 1;
 }
 
-void process_name(pid_t pid, char (&name)[16]) {
-  std::array<char, 32> text;
-  std::string_view rest = "";
-  if (read_file(path_of(pid, "comm"), text)) rest = text.data();
+std::array<char, 16> process_name(pid_t pid) {
+  std::array<char, 32> buffer;
+  std::string_view text = read_process_file(pid, "comm", buffer);
 
-  const std::size_t length = take_field(rest, "\n").copy(name, sizeof name - 1);
-  name[length] = '\0';
+  std::array<char, 16> name{};
+  take_field(text, "\n").copy(name.data(), name.size() - 1);
+  return name;
 }
 
 bool has_name(pid_t pid, const char* expected) {
-  if (expected == nullptr) return false;
-  char name[16];
-  process_name(pid, name);
-  return std::strcmp(name, expected) == 0;
+  return expected != nullptr && std::strcmp(process_name(pid).data(), expected) == 0;
 }
 
 }  // namespace redlock::os

@@ -11,6 +11,8 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <span>
+#include <string_view>
 
 #include "base/text.h"
 #include "base/unique_fd.h"
@@ -89,9 +91,9 @@ void for_each_descriptor(const Visit& visit) {
                      visit);
 }
 
-/// Reads up to `size` - 1 bytes of /proc/PID/`file` and appends a NUL. Returns the number of bytes
-/// read; 0 on failure.
-std::size_t read_process_file(pid_t pid, const char* file, char* text, std::size_t size);
+/// Returns the start of /proc/PID/`file`, which is read into `buffer`; empty on failure. The result
+/// is at least one byte shorter than `buffer`.
+std::string_view read_process_file(pid_t pid, const char* file, std::span<char> buffer);
 
 /// How to list children: from /proc/PID/task/TID/children (CONFIG_PROC_CHILDREN) or by a full scan.
 enum class Listing { by_kernel, by_scan };
@@ -123,8 +125,8 @@ bool waits_for_child(pid_t pid);
 /// unknown.
 std::optional<std::uint64_t> pending_signals_of(pid_t pid);
 
-/// Writes the process's name (at most 15 bytes and a NUL) to `name`.
-void process_name(pid_t pid, char (&name)[16]);
+/// The process's name as a C string; empty if it is unknown.
+std::array<char, 16> process_name(pid_t pid);
 
 /// Whether the process is called `expected`; false if that is nullptr.
 bool has_name(pid_t pid, const char* expected);

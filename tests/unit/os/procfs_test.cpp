@@ -45,9 +45,7 @@ class Sleeper {
 };
 
 std::string name_of(pid_t pid) {
-  char name[16];
-  process_name(pid, name);
-  return name;
+  return process_name(pid).data();
 }
 
 /// The result of children_of() as a set; {-1} if the listing methods disagree.
