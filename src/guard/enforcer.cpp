@@ -6,7 +6,6 @@
 
 #include <algorithm>
 #include <cstddef>
-#include <span>
 #include <utility>
 
 #include "base/assert.h"
@@ -270,12 +269,11 @@ void Enforcer::update_status(TimePoint now) {
 
 Event::Pids Enforcer::list_alive(os::TreePart part) {
   Event::Pids pids{};
-  std::size_t used = tree_.list_alive(pids.data(), pids.size(), part);
+  std::size_t used = tree_.list_alive(pids, part).size();
   if (cgroup_ == nullptr || part != os::TreePart::all) return pids;
 
-  Event::Pids members{};
-  const std::size_t found = cgroup_->members(members.data(), members.size());
-  for (const pid_t member : std::span(members).first(found)) {
+  Event::Pids buffer{};
+  for (const pid_t member : cgroup_->members(buffer)) {
     if (used < pids.size() && std::ranges::count(pids, member) == 0) pids[used++] = member;
   }
   return pids;

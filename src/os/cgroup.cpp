@@ -93,10 +93,9 @@ bool is_child_cgroup(const dirent64& entry) {
 /// Calls `visit` with each PID in `directory` and its descendant cgroups until it returns false.
 template <class Visit>
 bool for_each_member(int directory, const Visit& visit, int depth = 0) {
-  std::array<pid_t, 512> pids;
-  const std::size_t found = read_numbers(directory, "cgroup.procs", pids.data(), pids.size());
-  for (std::size_t i = 0; i < found; ++i) {
-    if (!visit(pids[i])) return false;
+  std::array<pid_t, 512> buffer;
+  for (const pid_t pid : read_numbers(directory, "cgroup.procs", buffer)) {
+    if (!visit(pid)) return false;
   }
 
   bool proceed = true;
@@ -209,8 +208,8 @@ bool Cgroup::empty() const {
   return is_empty(events_.get());
 }
 
-std::size_t Cgroup::members(pid_t* pids, std::size_t capacity) const {
-  return list_members(directory_.get(), pids, capacity);
+std::span<pid_t> Cgroup::members(std::span<pid_t> buffer) const {
+  return list_members(directory_.get(), buffer);
 }
 
 void Cgroup::remove() {
@@ -219,13 +218,13 @@ void Cgroup::remove() {
   ::unlinkat(parent_.get(), name_.c_str(), AT_REMOVEDIR);
 }
 
-std::size_t list_members(int directory, pid_t* pids, std::size_t capacity) {
+std::span<pid_t> list_members(int directory, std::span<pid_t> buffer) {
   std::size_t count = 0;
   for_each_member(directory, [&](pid_t pid) {
-    if (count < capacity) pids[count++] = pid;
-    return count < capacity;
+    if (count < buffer.size()) buffer[count++] = pid;
+    return count < buffer.size();
   });
-  return count;
+  return buffer.first(count);
 }
 
 void kill_members(int directory, const char* name) {

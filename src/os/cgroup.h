@@ -11,6 +11,7 @@
 #include <array>
 #include <cstddef>
 #include <memory>
+#include <span>
 #include <string>
 #include <utility>
 
@@ -37,8 +38,8 @@ class Cgroup {
   void kill();
   /// Whether the cgroup and its descendants contain no live process. False on error.
   bool empty() const;
-  /// Writes up to `capacity` member PIDs and returns their number.
-  std::size_t members(pid_t* pids, std::size_t capacity) const;
+  /// See list_members().
+  std::span<pid_t> members(std::span<pid_t> buffer) const;
   /// Removes the cgroup and its descendants if empty().
   void remove();
 
@@ -67,9 +68,9 @@ class Cgroup {
 
 // The recursive operations behind Cgroup, on the descriptor of any cgroup directory.
 
-/// Writes up to `capacity` member PIDs and returns their number. Omits processes that are not
+/// Lists as many members as fit, and returns that part of `buffer`. Omits processes that are not
 /// visible in this PID namespace.
-std::size_t list_members(int directory, pid_t* pids, std::size_t capacity);
+std::span<pid_t> list_members(int directory, std::span<pid_t> buffer);
 
 /// Sends SIGKILL to each process in the cgroup `name`. Fallback for kernels without cgroup.kill
 /// (before 5.14); concurrently forked processes may survive until the next call.

@@ -14,7 +14,7 @@ namespace {
 /// The children of this process except `ours`. The list is bounded; later calls find the rest.
 std::vector<pid_t> children_except(std::span<const pid_t> ours) {
   std::vector<pid_t> children(1024);
-  children.resize(children_of(::getpid(), children.data(), children.size()));
+  children.resize(children_of(::getpid(), children).size());
   for (const pid_t pid : ours) std::erase(children, pid);
   return children;
 }

@@ -83,9 +83,9 @@ void ProcessList::add(pid_t pid, ListedProcess* parent) {
 /// `parent` is nullptr for this process. Returns whether the list may be truncated.
 bool ProcessList::add_children_of(ListedProcess* parent) {
   const pid_t pid = parent != nullptr ? parent->pid : ::getpid();
-  const std::size_t found = children_of(pid, children_.data(), children_.size(), listing_);
-  for (const pid_t child : std::span(children_).first(found)) add(child, parent);
-  return found == children_.size();
+  const std::span<pid_t> found = children_of(pid, children_, listing_);
+  for (const pid_t child : found) add(child, parent);
+  return found.size() == children_.size();
 }
 
 /// Scans all processes until no new descendant is found. Two passes usually suffice, because
@@ -130,9 +130,8 @@ void ProcessList::list_and_identify() {
 void ProcessList::kill_newest_children() {
   if (listing_ == Listing::by_kernel) {
     list_living_children(reap_if_exited);
-    std::array<pid_t, 256> newest;
-    const std::size_t found = newest_children(newest.data(), newest.size());
-    for (const pid_t child : std::span(newest).first(found)) {
+    std::array<pid_t, 256> buffer;
+    for (const pid_t child : newest_children(buffer)) {
       if (!is_foreign(child)) ::kill(child, SIGKILL);
     }
     return;

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <cstddef>
 #include <cstdint>
 
 #include "os/reaping.h"
@@ -132,15 +133,15 @@ bool ProcessTree::is_alive(TreePart part) {
   return false;
 }
 
-std::size_t ProcessTree::list_alive(pid_t* pids, std::size_t capacity, TreePart part) {
+std::span<pid_t> ProcessTree::list_alive(std::span<pid_t> buffer, TreePart part) {
   list_.list_all();
 
   std::size_t written = 0;
   for (const ListedProcess& process : list_.processes()) {
-    if (written == capacity) break;
-    if (is_in(part, process.pid) && process.is_alive()) pids[written++] = process.pid;
+    if (written == buffer.size()) break;
+    if (is_in(part, process.pid) && process.is_alive()) buffer[written++] = process.pid;
   }
-  return written;
+  return buffer.first(written);
 }
 
 }  // namespace redlock::os

@@ -10,7 +10,7 @@
 
 #include <sys/types.h>
 
-#include <cstddef>
+#include <span>
 
 #include "os/command_process.h"
 #include "os/foreign_children.h"
@@ -70,8 +70,8 @@ class ProcessTree {
   void forget_steps() { steps_ = {}; }
   /// Reaps exited processes, polls COMMAND's exit, and reports what remains.
   TreeStatus tree_status();
-  /// Writes up to `capacity` PIDs of live processes and returns their number.
-  std::size_t list_alive(pid_t* pids, std::size_t capacity, TreePart part = TreePart::all);
+  /// Lists as many live processes as fit, and returns that part of `buffer`.
+  std::span<pid_t> list_alive(std::span<pid_t> buffer, TreePart part = TreePart::all);
 
  private:
   bool only_foreign_children_left();

@@ -10,6 +10,7 @@
 #include <charconv>
 #include <cstring>
 #include <memory>
+#include <span>
 #include <string_view>
 #include <system_error>
 #include <utility>
@@ -120,8 +121,7 @@ void for_each_number_of(int base, const char* path, const Visit& visit) {
     const ssize_t got = ::read(file.get(), text.data(), text.size());
     if (got < 0) count_failed_read();
     if (got <= 0) return;
-    for (ssize_t i = 0; i < got; ++i) {
-      const char c = text[static_cast<std::size_t>(i)];
+    for (const char c : std::span(text).first(static_cast<std::size_t>(got))) {
       if (is_digit(c)) {
         number = number * 10 + (c - '0');
       } else if (number != 0) {
@@ -151,29 +151,29 @@ void count_failed_read() {
   if (errno != ENOENT && errno != ESRCH && errno != EACCES && errno != EPERM) ++failed_reads;
 }
 
-std::size_t read_numbers(int base, const char* path, pid_t* numbers, std::size_t capacity) {
+std::span<pid_t> read_numbers(int base, const char* path, std::span<pid_t> buffer) {
   std::size_t count = 0;
   for_each_number_of(base, path, [&](pid_t number) {
-    if (count == capacity) return false;
-    numbers[count++] = number;
+    if (count == buffer.size()) return false;
+    buffer[count++] = number;
     return true;
   });
-  return count;
+  return buffer.first(count);
 }
 
 std::string_view read_process_file(pid_t pid, const char* file, std::span<char> buffer) {
   return read_file(path_of(pid, file), buffer);
 }
 
-std::size_t newest_children(pid_t* children, std::size_t capacity) {
+std::span<pid_t> newest_children(std::span<pid_t> buffer) {
   std::size_t seen = 0;
   const Path path = children_path(::getpid(), ::getpid());
   for_each_number_of(get_root().base, path.data(), [&](pid_t child) {
-    children[seen % capacity] = child;
+    buffer[seen % buffer.size()] = child;
     ++seen;
     return true;
   });
-  return std::min(seen, capacity);
+  return buffer.first(std::min(seen, buffer.size()));
 }
 
 ProcessStat process_stat(pid_t pid) {
@@ -191,21 +191,21 @@ Listing listing() {
   return found;
 }
 
-std::size_t children_of(pid_t pid, pid_t* children, std::size_t capacity, Listing how) {
+std::span<pid_t> children_of(pid_t pid, std::span<pid_t> buffer, Listing how) {
   std::size_t count = 0;
   if (how == Listing::by_scan) {
     for_each_process([&](pid_t candidate) {
-      if (count < capacity && process_stat(candidate).parent == pid) children[count++] = candidate;
+      if (count < buffer.size() && process_stat(candidate).parent == pid)
+        buffer[count++] = candidate;
     });
-    return count;
+    return buffer.first(count);
   }
 
   const int base = get_root().base;
   for_each_number_in(base, path_of(pid, "task").data(), [&](int thread) {
-    const Path path = children_path(pid, thread);
-    count += read_numbers(base, path.data(), children + count, capacity - count);
+    count += read_numbers(base, children_path(pid, thread).data(), buffer.subspan(count)).size();
   });
-  return count;
+  return buffer.first(count);
 }
 
 std::size_t count_descendants(pid_t ancestor) {
@@ -215,12 +215,12 @@ std::size_t count_descendants(pid_t ancestor) {
   constexpr std::size_t kMaxDescendants = 100'000;
   constexpr std::size_t kMaxChildren = 20'000;
   // The array is left uninitialized, so that typically only one page is touched.
-  const auto children = std::make_unique_for_overwrite<pid_t[]>(kMaxChildren);
+  const auto buffer = std::make_unique_for_overwrite<pid_t[]>(kMaxChildren);
 
   std::vector<pid_t> found{ancestor};
   for (std::size_t next = 0; next < found.size() && found.size() < kMaxDescendants; ++next) {
-    const std::size_t count = children_of(found[next], children.get(), kMaxChildren);
-    found.insert(found.end(), children.get(), children.get() + count);
+    const std::span<pid_t> children = children_of(found[next], {buffer.get(), kMaxChildren});
+    found.insert(found.end(), children.begin(), children.end());
   }
   return found.size() - 1;
 }

@@ -101,16 +101,16 @@ enum class Listing { by_kernel, by_scan };
 /// Listing::by_kernel if this kernel supports it, otherwise Listing::by_scan.
 Listing listing();
 
-/// Reads up to `capacity` whitespace-separated numbers from `path` (relative to `base`, as in
-/// openat()), skipping zeros. Returns the count.
-std::size_t read_numbers(int base, const char* path, pid_t* numbers, std::size_t capacity);
+/// Reads the whitespace-separated numbers in `path` (relative to `base`, as in openat()), skipping
+/// zeros. Like the next two functions, it returns the part of `buffer` that it has filled.
+std::span<pid_t> read_numbers(int base, const char* path, std::span<pid_t> buffer);
 
-/// Writes up to `capacity` children of any thread of `pid` and returns their number.
-std::size_t children_of(pid_t pid, pid_t* children, std::size_t capacity, Listing how = listing());
+/// Lists as many children of any thread of `pid` as fit.
+std::span<pid_t> children_of(pid_t pid, std::span<pid_t> buffer, Listing how = listing());
 
-/// Writes the `capacity` (at least 1) most recently forked or adopted children and returns their
-/// number. Requires a single-threaded process and Listing::by_kernel.
-std::size_t newest_children(pid_t* children, std::size_t capacity);
+/// Lists the most recently forked or adopted children. Requires a `buffer` that is not empty, a
+/// single-threaded process and Listing::by_kernel.
+std::span<pid_t> newest_children(std::span<pid_t> buffer);
 
 /// The number of descendants of `ancestor`; 0 without CONFIG_PROC_CHILDREN.
 std::size_t count_descendants(pid_t ancestor);

@@ -27,7 +27,7 @@ void make_directory(const std::string& path) {
 std::vector<pid_t> members_of(const std::string& directory, std::size_t capacity) {
   std::vector<pid_t> pids(capacity);
   const UniqueFd group = opened(directory);
-  pids.resize(list_members(group.get(), pids.data(), capacity));
+  pids.resize(list_members(group.get(), pids).size());
   std::sort(pids.begin(), pids.end());
   return pids;
 }

@@ -95,7 +95,7 @@ TEST_CASE("ProcessTree neither counts nor kills foreign children and their desce
       ProcessTree tree({.foreign_children = &foreign_children, .listing = listing});
       EXPECT_IN_CHILD(!tree.tree_status().tree_empty);
       std::array<pid_t, 4> alive{};
-      EXPECT_IN_CHILD(tree.list_alive(alive.data(), alive.size()) == 1 && alive[0] == member);
+      EXPECT_IN_CHILD(tree.list_alive(alive).size() == 1 && alive[0] == member);
       EXPECT_IN_CHILD(wait_until([&] {
         TreeSignaler(tree).kill_all();
         return tree.tree_status().tree_empty;

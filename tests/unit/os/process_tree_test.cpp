@@ -295,9 +295,9 @@ TEST_CASE("list_alive respects the capacity") {
     for (int i = 0; i < 5; ++i) fork_and_run(sleep_forever);
     ProcessTree tree({});
     std::array<pid_t, 8> list{};
-    EXPECT_IN_CHILD(tree.list_alive(list.data(), 3) == 3);
+    EXPECT_IN_CHILD(tree.list_alive({list.data(), 3}).size() == 3);
     EXPECT_IN_CHILD(list[2] > 0 && list[3] == 0);
-    EXPECT_IN_CHILD(tree.list_alive(list.data(), list.size()) == 5);
+    EXPECT_IN_CHILD(tree.list_alive(list).size() == 5);
     EXPECT_IN_CHILD(kill_until_empty(tree));
   });
 }

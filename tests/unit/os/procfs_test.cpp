@@ -53,8 +53,8 @@ std::set<pid_t> children(pid_t pid) {
   std::set<pid_t> first;
   for (const Listing how : {Listing::by_kernel, Listing::by_scan}) {
     std::array<pid_t, 64> list{};
-    const std::size_t found = children_of(pid, list.data(), list.size(), how);
-    const std::set<pid_t> set{list.begin(), list.begin() + static_cast<std::ptrdiff_t>(found)};
+    const auto found = children_of(pid, list, how);
+    const std::set<pid_t> set{found.begin(), found.end()};
     if (how == Listing::by_kernel) first = set;
     if (set != first) return {-1};
   }
@@ -150,13 +150,13 @@ TEST_CASE("a child that a second thread forked is listed") {
 TEST_CASE("children_of respects the capacity") {
   const std::array<Sleeper, 5> sleepers;
   std::array<pid_t, 8> list{};
-  CHECK(children_of(::getpid(), list.data(), 3) == 3);
+  CHECK(children_of(::getpid(), {list.data(), 3}).size() == 3);
   CHECK(list[2] > 0);
   CHECK(list[3] == 0);
-  CHECK(children_of(::getpid(), list.data(), 0) == 0);
-  CHECK(children_of(::getpid(), list.data(), 3, Listing::by_scan) == 3);
-  CHECK(children_of(::getpid(), list.data(), 0, Listing::by_scan) == 0);
-  CHECK(children_of(::getpid(), list.data(), list.size()) == 5);
+  CHECK(children_of(::getpid(), {}).empty());
+  CHECK(children_of(::getpid(), {list.data(), 3}, Listing::by_scan).size() == 3);
+  CHECK(children_of(::getpid(), {}, Listing::by_scan).empty());
+  CHECK(children_of(::getpid(), list).size() == 5);
 }
 
 TEST_CASE("children_of handles a list that spans several reads") {
@@ -170,9 +170,9 @@ TEST_CASE("children_of handles a list that spans several reads") {
     }
     EXPECT_IN_CHILD(forked.size() == 900);
     static std::array<pid_t, 2000> list;
-    const std::size_t found = children_of(::getpid(), list.data(), list.size());
-    const std::set<pid_t> seen(list.begin(), list.begin() + static_cast<std::ptrdiff_t>(found));
-    EXPECT_IN_CHILD(found == 900);
+    const auto found = children_of(::getpid(), list);
+    const std::set<pid_t> seen(found.begin(), found.end());
+    EXPECT_IN_CHILD(found.size() == 900);
     EXPECT_IN_CHILD(seen == forked);
     while (::waitpid(-1, nullptr, 0) > 0) continue;
   });

@@ -51,8 +51,8 @@ inline bool has_no_children() {
 
 inline std::set<pid_t> list_alive(ProcessTree& tree) {
   std::array<pid_t, 64> list{};
-  const std::size_t count = tree.list_alive(list.data(), list.size());
-  return {list.begin(), list.begin() + static_cast<std::ptrdiff_t>(count)};
+  const auto alive = tree.list_alive(list);
+  return {alive.begin(), alive.end()};
 }
 
 /// Kills and polls until the tree is empty, as the guard does.
