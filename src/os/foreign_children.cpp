@@ -2,8 +2,7 @@
 
 #include <unistd.h>
 
-#include <algorithm>
-#include <utility>
+#include <vector>
 
 #include "os/procfs.h"
 #include "os/reaping.h"
@@ -27,26 +26,16 @@ ForeignChildren::ForeignChildren() : possible_(::getpid() == 1 || has_children()
 void ForeignChildren::refresh(std::span<const pid_t> ours,
                               const std::function<bool()>& still_valid) {
   if (!possible_) return;
-  std::vector<pid_t> found = children_except(ours);
-  if (still_valid()) pids_ = std::move(found);
-}
-
-void ForeignChildren::add(std::span<const pid_t> pids) {
-  for (const pid_t pid : pids) {
-    if (!contains(pid)) pids_.push_back(pid);
-  }
+  const std::vector<pid_t> found = children_except(ours);
+  if (still_valid()) pids_ = std::set(found.begin(), found.end());
 }
 
 void ForeignChildren::reap(std::span<const pid_t> ours) {
   if (!possible_) return;
   for (const pid_t pid : children_except(ours)) {
     // Forget a reaped child, because its PID may be reused.
-    if (reap_if_exited(pid)) std::erase(pids_, pid);
+    if (reap_if_exited(pid)) pids_.erase(pid);
   }
-}
-
-bool ForeignChildren::contains(pid_t pid) const {
-  return std::find(pids_.begin(), pids_.end(), pid) != pids_.end();
 }
 
 }  // namespace redlock::os

@@ -6,8 +6,8 @@
 #include <sys/types.h>
 
 #include <functional>
+#include <set>
 #include <span>
-#include <vector>
 
 namespace redlock::os {
 
@@ -22,15 +22,15 @@ class ForeignChildren {
   /// called after listing, returns false to indicate that the list may include COMMAND's processes.
   void refresh(std::span<const pid_t> ours, const std::function<bool()>& still_valid);
   /// Adds helper processes started by this process.
-  void add(std::span<const pid_t> pids);
+  void add(std::span<const pid_t> pids) { pids_.insert(pids.begin(), pids.end()); }
   /// Reaps the children that have exited, except `ours`.
   void reap(std::span<const pid_t> ours);
-  bool contains(pid_t pid) const;
+  bool contains(pid_t pid) const { return pids_.contains(pid); }
   bool empty() const { return pids_.empty(); }
 
  private:
   const bool possible_;
-  std::vector<pid_t> pids_;
+  std::set<pid_t> pids_;
 };
 
 }  // namespace redlock::os
