@@ -123,8 +123,7 @@ bool Process::open_descriptors() {
 pid_t Process::wait_for_start() {
   for (;;) {
     Request message;
-    const ssize_t received = ::recv(link_.get(), &message, sizeof message, 0);
-    if (received < 0 && errno == EINTR) continue;
+    const ssize_t received = TEMP_FAILURE_RETRY(::recv(link_.get(), &message, sizeof message, 0));
     if (received != sizeof message) ::_exit(0);
     if (message.type == Request::Type::start) return message.number;
   }

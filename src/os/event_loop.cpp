@@ -1,6 +1,7 @@
 #include "os/event_loop.h"
 
 #include <poll.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -66,10 +67,7 @@ void EventLoop::wait_until(TimePoint deadline) {
     polled.push_back({watch.fd, static_cast<short>(events), 0});
   }
 
-  int ready = 0;
-  do {
-    ready = ::poll(polled.data(), polled.size(), -1);
-  } while (ready < 0 && errno == EINTR);
+  const long ready = TEMP_FAILURE_RETRY(::poll(polled.data(), polled.size(), -1));
   RR_ASSERT(ready >= 0);
 
   if (polled.front().revents != 0 && clear_timer(timer_.get())) armed_for_ = TimePoint::never();
