@@ -3,7 +3,7 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <optional>
+#include <cstdint>
 #include <string>
 #include <string_view>
 
@@ -16,10 +16,6 @@
 
 namespace redlock::guard {
 namespace {
-
-std::optional<std::uint64_t> parse_variable(const char* text) {
-  return text == nullptr ? std::nullopt : parse_integer<std::uint64_t>(text);
-}
 
 /// Whether the run that set the lock variables is alive but not an ancestor: at(1), batch systems
 /// and CI agents copy the environment. False if that cannot be determined, as in another container.
@@ -49,30 +45,25 @@ std::vector<config::LeaseDetails> find_outer_leases(const config::LockConfig& lo
     const auto value = [&](const char* variable) { return get_env((variable + outer).c_str()); };
     const char* const key = value("REDLOCK_KEY");
     if (key == nullptr) return leases;
+    if (std::ranges::count(lock.slot_keys, LockKey(key)) == 0) continue;
 
-    const auto& keys = lock.slot_keys;
-    if (std::find(keys.begin(), keys.end(), LockKey(key)) == keys.end()) continue;
-
-    const char* const token = value("REDLOCK_TOKEN");
-    const auto fence = parse_variable(value("REDLOCK_FENCE"));
-    const auto ttl = parse_variable(value("REDLOCK_TTL_MS"));
-    const auto min_ttl_ms = static_cast<std::uint64_t>(core::kMinTtl.ms());
-    const auto max_ttl_ms = static_cast<std::uint64_t>(core::kMaxTtl.ms());
+    const std::string token = or_empty(value("REDLOCK_TOKEN"));
+    const auto holder = store::parse_holder(token);
+    const auto fence = parse_integer<std::uint64_t>(or_empty(value("REDLOCK_FENCE")));
+    const auto ttl_ms = parse_integer<std::int64_t>(or_empty(value("REDLOCK_TTL_MS")));
+    const Duration ttl = Duration::milliseconds(ttl_ms.value_or(0));
     // Ignore values that redlock-run cannot have set.
-    const auto holder = store::parse_holder(token == nullptr ? "" : token);
-    if (!holder || !fence || !ttl) continue;
-    if (*ttl < min_ttl_ms || *ttl > max_ttl_ms) continue;
+    if (!holder || !fence || ttl < core::kMinTtl || ttl > core::kMaxTtl) continue;
     if (is_unrelated_run(*holder)) continue;
 
-    const char* const occurrence = value("REDLOCK_OCCURRENCE");
-    const std::uint64_t slot = parse_variable(value("REDLOCK_SLOT")).value_or(0);
+    const auto slot = parse_integer<std::uint64_t>(or_empty(value("REDLOCK_SLOT")));
     leases.push_back({.name = lock.name,
                       .key = LockKey(key),
                       .token = Token(token),
                       .fence = FencingToken(*fence),
-                      .ttl = Duration::milliseconds(static_cast<std::int64_t>(*ttl)),
-                      .slot = static_cast<std::uint32_t>(slot),
-                      .occurrence = or_empty(occurrence)});
+                      .ttl = ttl,
+                      .slot = static_cast<std::uint32_t>(slot.value_or(0)),
+                      .occurrence = or_empty(value("REDLOCK_OCCURRENCE"))});
   }
 }
 

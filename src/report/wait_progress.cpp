@@ -3,8 +3,8 @@
 #include <unistd.h>
 
 #include <cstdlib>
-#include <string_view>
 
+#include "base/text.h"
 #include "os/terminal.h"
 
 namespace redlock::report {
@@ -14,8 +14,7 @@ constexpr Duration kWaitLogInterval = Duration::seconds(30);
 constexpr Duration kStatusInterval = Duration::seconds(1);
 
 bool is_ci_environment() {
-  const char* const variable = std::getenv("CI");
-  const std::string_view value = variable == nullptr ? "" : variable;
+  const std::string value = or_empty(std::getenv("CI"));
   return !value.empty() && value != "0" && value != "false";
 }
 
