@@ -13,7 +13,7 @@
 #include <cerrno>
 #include <cstddef>
 #include <new>
-#include <span>
+#include <utility>
 
 #include "base/assert.h"
 #include "guard/enforcer.h"

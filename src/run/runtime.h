@@ -20,7 +20,6 @@
 #include "config/config.h"
 #include "core/run.h"
 #include "guard/controller.h"
-#include "guard/environment.h"
 #include "os/cgroup.h"
 #include "os/event_loop.h"
 #include "os/foreign_children.h"

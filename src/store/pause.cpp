@@ -7,7 +7,6 @@
 #include "base/wall_time.h"
 #include "store/keys.h"
 #include "store/lock_status.h"
-#include "store/occurrences.h"
 
 namespace redlock::store {
 namespace {

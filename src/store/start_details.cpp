@@ -5,7 +5,6 @@
 #include "base/percent_encoding.h"
 #include "base/text.h"
 #include "base/wall_time.h"
-#include "store/occurrences.h"
 #include "store/token.h"
 
 namespace redlock::store {
