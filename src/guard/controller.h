@@ -80,6 +80,7 @@ class Controller {
   TimePoint wakeup() const;
 
  private:
+  bool is_starting() const { return command_ == 0 && !finished_; }
   int allow_start();
   void count_tree(TimePoint now);
 
