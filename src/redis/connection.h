@@ -1,6 +1,7 @@
 // A non-blocking hiredis connection to one address, optionally with TLS. Replies arrive in the
 // order of the commands, interleaved with Pub/Sub messages. An error is reported once, as the last
-// event. It does not resolve names, time out or reconnect.
+// event. It does not resolve names, time out or reconnect. In a reply to SCAN, a name that is too
+// long for a key of ours is empty.
 #pragma once
 
 #include <cstddef>

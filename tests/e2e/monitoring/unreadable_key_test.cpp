@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <nlohmann/json.hpp>
 #include <string>
 #include <vector>
 
@@ -162,6 +163,29 @@ TEST_CASE("a job can be paused while its lock key holds an oversized value") {
   RedisServer server;
   damage(server, kJobKey, "long");
   CHECK_EXIT(redlock(server, {"--pause", "1h", "job"}).run(), exit_with(0));
+}
+
+TEST_CASE("listings skip another program's oversized key names, and do not keep them in memory") {
+  RedisServer server;
+  CHECK_EXIT(redlock(server, {"--min-hold", "1h", "job", "true"}).run(), exit_with(0));
+  // Together, the names exceed the limit below.
+  server.command({"EVAL", R"(
+    local name = 'lock:' .. string.rep('x', 4000000)
+    for i = 1, 10 do
+      redis.call('SET', name .. i, '1', 'PX', 3600000)
+      redis.call('SET', '{' .. name .. i .. '}:fence', 'x')
+    end)",
+                  "0"});
+
+  // The sanitizers reserve far more memory than they use.
+  Args limit{"prlimit", "--data=50000000"};
+  if (redlock({"--version"}).under(limit).run().out.empty()) limit = {"env"};
+
+  for (const char* const listing : {"--list", "--history"}) {
+    const ProcessResult result = redlock(server, {listing, "--json"}).under(limit).run();
+    CHECK_EXIT(result, exit_with(0));
+    CHECK(nlohmann::json::parse(result.out).size() == 1);
+  }
 }
 
 }  // namespace
