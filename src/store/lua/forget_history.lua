@@ -10,10 +10,7 @@ local text = redis.pcall('GET', HISTORY_KEY) or ''
 if is_error(text) then return text end
 local fence = math.max(tonumber(MIN_FENCE), tonumber(text:match('^%d+ (%d+) ') or 0))
 
-local reply
-if fence > 0 then
-  reply = redis.pcall('SET', HISTORY_KEY, ('1 %.0f 0 0\n'):format(fence))
-else
-  reply = redis.pcall('DEL', HISTORY_KEY)
-end
+-- DEL comes first: once a script has written, it may use SET even when memory is full.
+local reply = redis.pcall('DEL', HISTORY_KEY)
+if fence > 0 then reply = redis.pcall('SET', HISTORY_KEY, ('1 %.0f 0 0\n'):format(fence)) end
 return is_error(reply) and reply or {OK}

@@ -27,6 +27,8 @@ if #marked > MAX_HISTORY_BYTES then marked = head .. OUTCOME .. host .. tail end
 -- Keeps the TTL, which is the clock of the history. KEEPTTL would require Redis 6.
 local ttl = redis.call('PTTL', HISTORY_KEY)
 if ttl > 0 then
+  -- PEXPIRE comes first: once a script has written, it may use SET even when memory is full.
+  redis.call('PEXPIRE', HISTORY_KEY, ttl)
   redis.call('SET', HISTORY_KEY, marked, 'PX', ttl)
 elseif ttl < 0 then
   redis.call('SET', HISTORY_KEY, marked)

@@ -75,6 +75,7 @@ if is_error(old) and not is_wrong_type(old) then return old end
 if old and not is_pause(old) then return {HELD} end
 
 local pauses = old and parse(old) or {}
+local old_ttl = old and pauses[1].ends - now
 local own
 local other_globs = 0
 for i, pause in ipairs(pauses) do
@@ -115,6 +116,9 @@ local longest = pauses[1]
 local ttl = longest and longest.ends - now or 0
 if ttl > 0 then result[2] = describe(longest) end
 if result[1] ~= OK then return result end
+
+-- A pause must end even when memory is full. SET is then allowed only after another write.
+if not PAUSE and ttl > 0 then redis.pcall('PEXPIRE', TARGET_KEY, ('%.0f'):format(old_ttl)) end
 
 -- Even an unchanged value is written, so that a repeated --pause waits for the replicas again.
 local reply

@@ -173,5 +173,42 @@ TEST_CASE("a forgotten job stays unlisted when the server evicts volatile keys")
   check_unlisted({"-r", server.url()});
 }
 
+TEST_CASE("every action that removes something works on a full server") {
+  RedisServer server;
+  const OnceJob job(server);
+  const auto when_full = [&server](const OnceJob::Args& args) {
+    server.command({"CONFIG", "SET", "maxmemory", "1"});
+    const ProcessResult result = redlock(server, args).run();
+    server.command({"CONFIG", "SET", "maxmemory", "0"});
+    CHECK_EXIT(result, exit_with(0));
+    CHECK(!contains(result.err, "OOM"));
+  };
+
+  SUBCASE("--forget") {
+    CHECK_EXIT(job.launch({"--once-for", "x", "--once-per", "1h"}).run(), exit_with(0));
+    when_full({"--yes", "--once-for", "x", "--forget", "job"});
+    CHECK_EXIT(job.manage({"--pause", "1h"}), exit_with(0));
+    when_full({"--yes", "--forget", "job"});
+    check_unlisted({"-r", server.url()});
+  }
+  SUBCASE("--break") {
+    const Run run = job.hold({"--ttl", "1h"});
+    when_full({"--yes", "--break", "job"});
+    CHECK(contains(job.manage({"--history", "--json"}).out, "broken"));
+  }
+  SUBCASE("--resume") {
+    CHECK_EXIT(job.run("x"), exit_with(0));
+    CHECK_EXIT(job.manage({"--pause", "1h"}), exit_with(0));
+    for (const char* const length : {"2h", "inf"}) {
+      CHECK_EXIT(redlock(server, {"--pause", length, "j*"}).run(), exit_with(0));
+      when_full({"--resume", "j*"});
+      const std::int64_t left = server.command({"PTTL", kJobPause}).integer;
+      CHECK((left > 0 && left <= 3'600'000));
+    }
+    when_full({"--resume", "job"});
+    CHECK_EXIT(job.run("y"), exit_with(0));
+  }
+}
+
 }  // namespace
 }  // namespace redlock::test
