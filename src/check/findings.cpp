@@ -33,6 +33,12 @@ constexpr const char* kSyncDuringRewrite = "no-appendfsync-on-rewrite no";
 /// A certificate that expires within this time is a warning.
 constexpr std::chrono::days kRenewalTime{14};
 
+/// Negative after a step of the server's wall clock, from which it is computed.
+std::optional<Duration> uptime_of(const redis::ServerInfo& info) {
+  const auto seconds = parse_integer<std::int64_t>(info.field("uptime_in_seconds"));
+  return seconds ? std::optional(Duration::seconds(*seconds)) : std::nullopt;
+}
+
 class ServerChecks {
  public:
   ServerChecks(const ServerFacts& facts, const config::Config& config, WallTime now)
@@ -286,18 +292,22 @@ class ServerChecks {
   }
 
   void check_uptime() {
-    const Duration up = Duration::seconds(facts_.info.number("uptime_in_seconds"));
-    if (up >= Duration::seconds(store::required_uptime(config_.lock.min_uptime))) return;
+    const std::int64_t required = store::required_uptime(config_.lock.min_uptime);
+    const std::optional<Duration> up = uptime_of(facts_.info);
+    if (required == 0 || up >= Duration::seconds(required)) return;
 
-    if (facts_.info.field("uptime_in_seconds").empty()) {
+    if (!up) {
       return add(Severity::warning, "uptime",
                  "unknown: INFO has no uptime_in_seconds, so --min-uptime has no effect; make sure "
                  "that the server keeps its data in a restart");
     }
+
+    const std::string cause = *up < Duration() ? "its clock was set back to before its start"
+                                               : "started " + format_duration(*up) + " ago";
     add(Severity::warning, "uptime",
-        fmt::format("started {} ago; excluded from the quorum for new locks until its uptime is {} "
-                    "(--min-uptime)",
-                    format_duration(up), format_duration(config_.lock.min_uptime)));
+        fmt::format(
+            "{}; excluded from the quorum for new locks until its uptime is {} (--min-uptime)",
+            cause, format_duration(config_.lock.min_uptime)));
   }
 
   void check_replica_count() {
@@ -444,9 +454,8 @@ std::string summary_of(const ServerFacts& facts) {
   if (!redis.empty()) parts.push_back(valkey.empty() ? "redis " + redis : "valkey " + valkey);
   if (!facts.role.empty()) parts.push_back(facts.role == "slave" ? "replica" : facts.role);
 
-  const Duration up = Duration::seconds(facts.info.number("uptime_in_seconds"));
-  if (!facts.info.field("uptime_in_seconds").empty())
-    parts.push_back("up for " + format_duration(up));
+  const std::optional<Duration> up = uptime_of(facts.info);
+  if (up >= Duration()) parts.push_back("up for " + format_duration(*up));
 
   // Show the run_id, because one host name can lead to different servers on different hosts.
   const std::string id = facts.info.field("run_id");

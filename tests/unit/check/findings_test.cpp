@@ -136,6 +136,19 @@ TEST_CASE("missing persistence is a warning even if --min-uptime covers the ttl"
   CHECK(faults(facts, with_min_uptime).size() == 2);
 }
 
+TEST_CASE("a negative uptime is never shown, and excludes a server only with --min-uptime") {
+  ServerFacts facts = good_server();
+  facts.info = info("uptime_in_seconds:-7199\nmaxmemory_policy:noeviction\naof_enabled:1\n");
+  CHECK(summary_of(facts) == "master");
+  CHECK(faults(facts).empty());
+
+  config::Config config = default_config();
+  config.lock.min_uptime = config.lock.timing.ttl;
+  const std::vector<std::string> found = faults(facts, config);
+  REQUIRE(found.size() == 1);
+  CHECK(found[0].starts_with("uptime: its clock was set back to before its start; excluded"));
+}
+
 TEST_CASE("a setting that INFO does not show is unknown, and no change to it is advised") {
   ServerFacts facts = good_server();
   facts.info = info("redis_version:4.0.0\n");
