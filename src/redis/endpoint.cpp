@@ -85,6 +85,14 @@ Peer read_address(const sockaddr_storage& storage) {
   return peer;
 }
 
+/// One end of the connection `fd`; empty on error. `get` is getpeername or getsockname.
+Peer end_of(int fd, int (*get)(int, sockaddr*, socklen_t*)) {
+  sockaddr_storage storage{};
+  socklen_t length = sizeof storage;
+  return get(fd, reinterpret_cast<sockaddr*>(&storage), &length) == 0 ? read_address(storage)
+                                                                      : Peer();
+}
+
 }  // namespace
 
 std::string Endpoint::display() const {
@@ -135,16 +143,14 @@ Endpoint with_address(Endpoint endpoint, const Address& address) {
 }
 
 Peer peer_of(int fd) {
-  sockaddr_storage remote{};
-  sockaddr_storage local{};
-  socklen_t length = sizeof remote;
-  if (::getpeername(fd, reinterpret_cast<sockaddr*>(&remote), &length) != 0) return {};
-  length = sizeof local;
-  if (::getsockname(fd, reinterpret_cast<sockaddr*>(&local), &length) != 0) return {};
-
-  Peer peer = read_address(remote);
-  peer.is_local = peer.is_local || peer.address == read_address(local).address;
+  Peer peer = end_of(fd, ::getpeername);
+  peer.is_local = peer.is_local || peer.address == end_of(fd, ::getsockname).address;
   return peer;
+}
+
+bool is_connected_to_itself(int fd) {
+  const Peer remote = end_of(fd, ::getpeername);
+  return remote.port != 0 && remote == end_of(fd, ::getsockname);
 }
 
 bool may_be_same_server(const Peer& a, const Peer& b) {

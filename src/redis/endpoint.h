@@ -52,10 +52,16 @@ struct Peer {
   /// 0 for a Unix socket.
   std::uint16_t port = 0;
   bool is_local = false;
+
+  bool operator==(const Peer&) const = default;
 };
 
-/// Returns the remote address of the connected socket `fd`, or an empty Peer on error.
+/// Returns the remote address of the connected socket `fd`, which is empty on error.
 Peer peer_of(int fd);
+
+/// Whether both ends of `fd` are the same. That can happen if nothing listens on a local port which
+/// the kernel also assigns to clients.
+bool is_connected_to_itself(int fd);
 
 /// Whether both may be the same server: they have the same address and port, or both are local and
 /// have the same port or one is a Unix socket. Only their run IDs can confirm it.

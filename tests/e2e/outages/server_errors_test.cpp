@@ -36,6 +36,21 @@ TEST_CASE("a refused connection exits 69 promptly and reports the address and th
   CHECK(refused.result.elapsed < milliseconds(3'000));
 }
 
+TEST_CASE("a connection to itself counts as refused, and does not block the server's port") {
+  SKIP_UNLESS(can_unshare());
+  // The server's port is the only one for clients. After the run, no socket may be left.
+  const std::string script = R"(
+    ip link set lo up && echo 40000 40000 >/proc/sys/net/ipv4/ip_local_port_range || exit
+    "$@"
+    status=$?
+    tail -n +2 /proc/net/tcp
+    exit $status)";
+  const Refused refused(redlock({"-r", "redis://" + address(40000)})
+                            .under(unshare_command({"--net", "sh", "-c", script, "sh"})),
+                        69);
+  CHECK(contains(refused.result.err, "connection refused"));
+}
+
 TEST_CASE("an unresolvable host name exits 69 and is reported") {
   SKIP_UNLESS(can_unshare());
   // The network namespace keeps the DNS query on this host.
