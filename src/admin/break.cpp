@@ -194,7 +194,8 @@ int break_lock(const config::Config& config, client::BatchClient& client, Log& l
   // Breaking a lock can stop a job, so it never extends to slots that the user has not specified.
   if (!job.has_slots_option() && std::ranges::any_of(job.other_slots, has_holder))
     report_remaining(
-        "the slots were not broken; use --break 'NAME#N' for one, or add --slots N for all");
+        "the slots were not broken; repeat --break with 'NAME#N' for one, or add --slots N for "
+        "all");
 
   if (config.output.json)
     inspect::print_json(inspect::status_json(job).flag("taken_away", exists && code == 0));

@@ -107,8 +107,8 @@ std::string early_success_text(const config::LockConfig& lock, const core::Start
                                WallTime started, Seconds ahead) {
   const std::string reason = fmt::format(
       "it was done too early, at {}, by a run {}, whose clock was {} that of "
-      "this host; synchronize the clocks; to run it again, first use {}",
-      local_time(started), origin_text(success), offset_text(ahead), forget_arguments(lock));
+      "this host; synchronize the clocks; to run it again, {}",
+      local_time(started), origin_text(success), offset_text(ahead), forget_advice(lock));
   return skipped_text(lock.occurrence, reason);
 }
 

@@ -77,18 +77,18 @@ WallTime start_time(const core::Start& start) {
   return store::parse_holder(start.token).value_or(store::Holder()).since;
 }
 
-std::string forget_arguments(const config::LockConfig& lock) {
-  std::string text =
-      fmt::format("--forget {} --once-for {}", shell_argument(lock.name.get(), "NAME"),
-                  shell_argument(lock.occurrence.id, "ID"));
+std::string forget_advice(const config::LockConfig& lock) {
+  std::string text = fmt::format("first use the same server options with --forget {} --once-for {}",
+                                 shell_argument(lock.name.get(), "NAME"),
+                                 shell_argument(lock.occurrence.id, "ID"));
   if (lock.prefix != config::kDefaultPrefix)
     text += " --prefix " + shell_argument(lock.prefix, "PREFIX");
   return text;
 }
 
 std::string already_done_text(const config::LockConfig& lock, std::string_view details) {
-  return fmt::format("already done: {} ran {}; to run it again, first use {}",
-                     occurrence_name(lock.occurrence.id), details, forget_arguments(lock));
+  return fmt::format("already done: {} ran {}; to run it again, {}",
+                     occurrence_name(lock.occurrence.id), details, forget_advice(lock));
 }
 
 std::string exhausted_text(const config::LockConfig& lock, const core::Starts& starts) {
@@ -104,8 +104,7 @@ std::string exhausted_text(const config::LockConfig& lock, const core::Starts& s
 
   const std::string attempts =
       starts.size() < core::kMaxStarts ? std::to_string(starts.size() + 1) : "inf";
-  return fmt::format("{}; to retry, use --attempts {}, or first use {}", text, attempts,
-                     forget_arguments(lock));
+  return fmt::format("{}; to retry, use --attempts {}, or {}", text, attempts, forget_advice(lock));
 }
 
 std::string unfinished_text(std::string_view origin) {

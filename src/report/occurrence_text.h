@@ -25,10 +25,10 @@ std::string ending_text(const core::Start& start);
 /// When `start` began, by the clock of its host; kEpoch, which sorts first, if that is unknown.
 WallTime start_time(const core::Start& start);
 
-/// The arguments that let the occurrence of `lock` run again, quoted for a shell: "--forget NAME
-/// --once-for ID", and --prefix unless that is the default, because the name would otherwise denote
-/// another job. A value that cannot be printed as such an argument is left as its placeholder.
-std::string forget_arguments(const config::LockConfig& lock);
+/// How to let the occurrence of `lock` run again. It ends with arguments that are quoted for a
+/// shell, or are placeholders if they cannot be printed. With other servers or another prefix they
+/// would denote another job; the servers are not shown, because a URL may need a password.
+std::string forget_advice(const config::LockConfig& lock);
 /// The message for a skipped run: "already done: occurrence 'ID' ran DETAILS; to run it again...".
 std::string already_done_text(const config::LockConfig& lock, std::string_view details);
 /// The message for an occurrence that has no attempts left, given the starts that count.
