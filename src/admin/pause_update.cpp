@@ -51,7 +51,7 @@ class PauseUpdate : public WritePipeline {
         job.error = redis::misconfigured(fmt::format(
             "a job already has the maximum of {} pauses by pattern; pause it by name, or end one "
             "of those pauses",
-            store::kMaxGlobPauses));
+            reply.elements.back().integer));
       } else {
         update_copy(target, job);
       }

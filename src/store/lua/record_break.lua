@@ -10,9 +10,6 @@ local OUTCOME = ARGV[2]
 -- Text to insert after the host in the entry, such as who has used --break. May be empty.
 local NOTE = ARGV[3]
 
-local ID_DIGITS = 8
-local MAX_HISTORY_BYTES = 2048
-
 local text = redis.pcall('GET', HISTORY_KEY) or ''
 if is_error(text) then return text end
 

@@ -1,5 +1,5 @@
 -- Adds, extends or ends a pause; see "Pause" in store/README.md. Returns an error, {HELD} if the
--- key holds anything else, {TOO_MANY_PAUSES}, or {CODE, LAST, EARLIER...}:
+-- key holds anything else, {TOO_MANY_PAUSES, MAX_GLOBS}, or {CODE, LAST, EARLIER...}:
 --   CODE     NOT_FOUND if there was no pause to end, otherwise OK
 --   LAST     the pause that now ends last, as {PTTL, GLOB, PAUSE}; {} if none is left
 --   EARLIER  each pause that was ended, or else the previous one of GLOB, in the same form
@@ -20,7 +20,7 @@ local TTL_MS = ARGV[4]
 
 -- The stored end time of a pause that has no end: 2^53 - 1.
 local NEVER = 9007199254740991
--- Equal to store::kMaxGlobPauses.
+-- How many pauses by glob a job can have at once.
 local MAX_GLOBS = 16
 
 local time = redis.pcall('TIME')
@@ -88,7 +88,7 @@ end
 
 local result = {NOT_FOUND, {}}
 if PAUSE then
-  if GLOB ~= '' and other_globs >= MAX_GLOBS then return {TOO_MANY_PAUSES} end
+  if GLOB ~= '' and other_globs >= MAX_GLOBS then return {TOO_MANY_PAUSES, MAX_GLOBS} end
   result[1] = OK
 
   local earlier, ends = own and pauses[own], end_after(tonumber(TTL_MS))

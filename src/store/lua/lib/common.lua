@@ -20,6 +20,9 @@ local MAX_HOLDER_BYTES = 512
 -- A longer occurrence record or archive is invalid. Runs write at most 14 MB, and a client closes
 -- the connection on a reply of more than 16 MiB.
 local MAX_RECORD_BYTES = 15000000
+-- A longer history is corrupt. Its entries start with ID_DIGITS of the run ID.
+local MAX_HISTORY_BYTES = 2048
+local ID_DIGITS = 8
 
 -- Makes the server replicate the script's commands. One that replicates the script's text, such as
 -- Redis 6 with `lua-replicate-commands no`, rejects a write after PTTL, INFO or TIME. Some servers

@@ -6,11 +6,9 @@
 
 -- A history expires 90 days after its last update. Must equal kHistoryTtl in store/history.h.
 local HISTORY_TTL_MS = 7776000000
-local MAX_HISTORY_BYTES = 2048
 local MAX_ENTRIES_BYTES = 1984
 local MAX_ENTRIES = 20
 local MAX_PROTECTED_ENTRIES = 10
-local ID_DIGITS = 8
 
 -- Removes the least recently updated entry, but not that of a run that may still hold its slot.
 -- Returns the other entries and the removed one.
