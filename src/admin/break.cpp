@@ -81,8 +81,8 @@ class BreakQuery : public client::Pipeline {
 
   void record_break(const LockKey& key, const std::string& token) {
     const std::string by = os::user_name() + "@" + os::host_name();
-    for (const auto which : {store::HistoryKey::standard, store::HistoryKey::tagged}) {
-      send(store::record_break_command(key, which, token, by), [this](const redis::Reply& reply) {
+    for (const redis::Command& command : store::record_break_commands(key, token, by)) {
+      send(command, [this](const redis::Reply& reply) {
         if (reply.kind != redis::Reply::Kind::error || redis::is_key_denied(reply.text)) return;
         history_error = redis::server_error_text(reply.text);
       });

@@ -84,6 +84,19 @@ class Pipeline : public ServerResult {
   Duration elapsed_;
 };
 
+/// The handler for commands that do not depend on each other's replies.
+class FixedBatch : public Pipeline {
+ public:
+  FixedBatch(const redis::Query::Batch& commands, std::size_t /*index*/)
+      : Pipeline(Routing::follow) {
+    for (const redis::Command& command : commands)
+      send(command, [this](const redis::Reply& reply) { replies.push_back(reply); });
+  }
+
+  /// One for each command; empty after a connection error.
+  std::vector<redis::Reply> replies;
+};
+
 enum class Scope {
   one,        ///< one node of each server; in a cluster, the first seed that replies
   update,     ///< like `one`, but fails unless any Sentinels still report that master afterwards

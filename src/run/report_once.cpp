@@ -3,9 +3,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <list>
-#include <optional>
-#include <string>
 #include <vector>
 
 #include "client/batch_client.h"
@@ -17,32 +14,6 @@
 namespace redlock::run {
 namespace {
 
-/// Records a dead run's result as unknown. If that fails, the next holder reports the run again.
-class UnfinishedUpdate : public client::Pipeline {
- public:
-  UnfinishedUpdate(const LockKey& key, const std::string& run, std::size_t /*index*/)
-      : Pipeline(Routing::follow) {
-    for (const auto which : {store::HistoryKey::standard, store::HistoryKey::tagged})
-      send(store::record_unknown_command(key, which, run), [](const redis::Reply&) {});
-  }
-};
-
-class RepeatUpdate : public client::Pipeline {
- public:
-  RepeatUpdate(const config::LockConfig& lock, const store::Notice& notice, std::size_t /*index*/)
-      : Pipeline(Routing::follow) {
-    const config::OccurrenceConfig& occurrence = lock.occurrence;
-    send(store::repeated_start_command(lock.key, notice.time,
-                                       {occurrence.id, occurrence.details.next_due}),
-         [this, &occurrence](const redis::Reply& reply) {
-           const std::optional<store::RepeatedStart> previous = store::parse_replaced_repeat(reply);
-           is_recurring = previous && report::is_recurring(occurrence, *previous);
-         });
-  }
-
-  bool is_recurring = false;
-};
-
 /// Stores a repeated start on the servers. Keeps it in `incidents` only if the repeat that it
 /// replaces on some server was of another, recent occurrence: a single one may be a manual run.
 void filter_repeated_start(const config::LockConfig& lock, std::vector<report::Incident>& incidents,
@@ -52,9 +23,15 @@ void filter_repeated_start(const config::LockConfig& lock, std::vector<report::I
   });
   if (repeat == incidents.end()) return;
 
-  const std::list<RepeatUpdate> updates =
-      client.query<RepeatUpdate>(client::Scope::one, lock, repeat->notice);
-  if (std::ranges::none_of(updates, &RepeatUpdate::is_recurring)) incidents.erase(repeat);
+  const config::OccurrenceConfig& occurrence = lock.occurrence;
+  const redis::Query::Batch batch{store::repeated_start_command(
+      lock.key, repeat->notice.time, {occurrence.id, occurrence.details.next_due})};
+  for (const auto& update : client.query<client::FixedBatch>(client::Scope::one, batch)) {
+    if (update.replies.empty()) continue;
+    const auto previous = store::parse_replaced_repeat(update.replies.front());
+    if (previous && report::is_recurring(occurrence, *previous)) return;
+  }
+  incidents.erase(repeat);
 }
 
 }  // namespace
@@ -85,8 +62,12 @@ void report_once(const config::Config& config, const ProcessContext& context,
     const report::Incident& incident = incidents.all[i];
     if (!incident.message.empty())
       log.write(votes[i].is_reporter ? LogLevel::error : LogLevel::warning, incident.message);
-    if (const std::string& run = incident.unfinished_run; !run.empty())
-      client.get().query<UnfinishedUpdate>(client::Scope::one, config.lock.key, run);
+
+    // If this fails, the next holder reports the dead run again.
+    if (incident.unfinished_run.empty()) continue;
+    client.get().query<client::FixedBatch>(
+        client::Scope::one,
+        store::record_unknown_commands(config.lock.key, incident.unfinished_run));
   }
 }
 

@@ -97,6 +97,12 @@ Duration current_clock(Duration updated_at, Duration ttl, std::string_view entri
   return updated_at + std::max(to_duration(os::wall_now_ms() - kEpoch) - written, Duration());
 }
 
+std::vector<redis::Command> for_each_history(const char* script, const LockKey& key,
+                                             const std::vector<std::string>& arguments = {}) {
+  return {redis::eval_command(script, {history_key(key, HistoryKey::standard)}, arguments),
+          redis::eval_command(script, {history_key(key, HistoryKey::tagged)}, arguments)};
+}
+
 }  // namespace
 
 std::string HistoryEntry::state_name() const {
@@ -134,17 +140,14 @@ std::string format_run_end(const core::RunEnd& end) {
   return end.lost_lock ? text + "!" : text;
 }
 
-redis::Command record_break_command(const LockKey& key, HistoryKey which, const std::string& token,
-                                    const std::string& by) {
+std::vector<redis::Command> record_break_commands(const LockKey& key, const std::string& token,
+                                                  const std::string& by) {
   const std::string note = fmt::format(" [{}: {}]", kBreakMark, printable(by, kMaxBrokenByBytes));
-  return redis::eval_command(scripts::kRecordBreak, {history_key(key, which)},
-                             {token, "broken", note});
+  return for_each_history(scripts::kRecordBreak, key, {token, "broken", note});
 }
 
-redis::Command record_unknown_command(const LockKey& key, HistoryKey which,
-                                      const std::string& run) {
-  return redis::eval_command(scripts::kRecordBreak, {history_key(key, which)},
-                             {run, "unknown", ""});
+std::vector<redis::Command> record_unknown_commands(const LockKey& key, const std::string& run) {
+  return for_each_history(scripts::kRecordBreak, key, {run, "unknown", ""});
 }
 
 std::optional<core::PastRun> parse_previous_run(std::string_view text) {
@@ -160,6 +163,10 @@ std::optional<core::PastRun> parse_previous_run(std::string_view text) {
 
 redis::Command history_command(const LockKey& key, HistoryKey which) {
   return redis::eval_command(scripts::kReadHistory, {history_key(key, which)});
+}
+
+std::vector<redis::Command> history_commands(const LockKey& key) {
+  return for_each_history(scripts::kReadHistory, key);
 }
 
 std::optional<History> parse_history(const redis::Reply& reply) {

@@ -94,20 +94,21 @@ HistoryEntry entry_of(const core::Start& start);
 /// The "DURATION OUTCOME" fields of a history entry.
 std::string format_run_end(const core::RunEnd& end);
 
-/// The command that marks the run of `token` as `broken`, unless it has recorded its end.
-/// parse_holder() must accept `token`. `by` is USER@HOST, and need not be sanitized.
-redis::Command record_break_command(const LockKey& key, HistoryKey which, const std::string& token,
-                                    const std::string& by);
-
-/// The command that marks the run with the ID `run` as `unknown`, unless it has recorded its end,
-/// so that its missing result is reported only once.
-redis::Command record_unknown_command(const LockKey& key, HistoryKey which, const std::string& run);
+/// The commands, one for each history key, that mark the run of `token` as `broken`, unless it has
+/// recorded its end. parse_holder() must accept `token`. `by` is USER@HOST, and need not be
+/// sanitized.
+std::vector<redis::Command> record_break_commands(const LockKey& key, const std::string& token,
+                                                  const std::string& by);
+/// Likewise, marks the run with the ID `run` as `unknown`, so that it is reported only once.
+std::vector<redis::Command> record_unknown_commands(const LockKey& key, const std::string& run);
 
 /// Parses a result of previous_run() in lua/lib/acquire.lua; nullopt if it is empty or malformed.
 std::optional<core::PastRun> parse_previous_run(std::string_view text);
 
 /// The command that reads the history of the lock `key`, which has no slot suffix.
 redis::Command history_command(const LockKey& key, HistoryKey which);
+/// The history_command() for each history key.
+std::vector<redis::Command> history_commands(const LockKey& key);
 /// Parses the reply to history_command(): an empty history if none is stored, and nullopt for an
 /// error, an unexpected reply or a malformed line, which may have been a run. If the key's TTL was
 /// removed or extended, the ages depend on the clocks of this host and of the latest run's.

@@ -552,8 +552,7 @@ class Sequence {
     const sim::Notice modelled{sim::run_name(run), notice.cause, id, sim::run_name(holder)};
     REQUIRE(normalize(node_.add_notice(modelled, id)) == store::parse_reporter(reply).value().run);
     node_.history().record_unknown(sim::run_name(holder));
-    evaluate(store::record_unknown_command(identity_.key, store::HistoryKey::standard,
-                                           run_id_of(holder)));
+    evaluate(store::record_unknown_commands(identity_.key, run_id_of(holder)).front());
   }
 
   std::string channel(std::uint64_t run) const {
