@@ -24,37 +24,6 @@ namespace {
 
 constexpr int kExitUnknownOccurrence = 1;
 
-/// Reads the starts of the configured occurrence from one server.
-class StartsReader : public client::Pipeline {
- public:
-  StartsReader(const config::LockConfig& lock, std::size_t /*index*/) : Pipeline(Routing::sticky) {
-    read(store::occurrence_key(lock.key), lock.occurrence.id, /*is_archive=*/false);
-    read(store::archive_key(lock.key, lock.occurrence.id), lock.occurrence.id, /*is_archive=*/true);
-  }
-
-  core::Starts recorded;
-  core::Starts archived;
-  bool is_archive_denied = false;
-
- private:
-  void read(const std::string& key, const std::string& id, bool is_archive) {
-    send(store::record_command(key), [this, key, id, is_archive](const redis::Reply& reply) {
-      const bool denied = redis::is_key_denied(reply.text);
-      if (is_archive) is_archive_denied = denied;
-      if (failure || is_archive_denied) return;
-
-      const store::OccurrenceRecord record = store::parse_record(reply, key, id);
-      failure = record.error;
-      if (failure && denied) failure->reason += "; see PERMISSIONS in redlock-run-servers(7)";
-
-      const auto found = std::ranges::find(record.occurrences, id, &store::StoredOccurrence::id);
-      if (found == record.occurrences.end()) return;
-      core::Starts& starts = is_archive ? archived : recorded;
-      starts = found->starts;
-    });
-  }
-};
-
 /// What the servers store about the occurrence and its job.
 struct ForgetTarget {
   /// The starts that any server's record or archive counts, even if another has cancelled them.
@@ -65,11 +34,6 @@ struct ForgetTarget {
   /// The job, whose `problems` also include the failures to read the starts.
   job::Job job = {};
 
-  void add(core::Starts more) {
-    is_known = is_known || !more.empty();
-    std::erase_if(more, [](const core::Start& start) { return !start.counts(); });
-    core::merge(starts, more);
-  }
   /// Whether the lock key on `server` is held or retained by the run of one of `starts`.
   bool owns(const job::Lock::Server& server) const {
     if (!server.has_key()) return false;
@@ -88,21 +52,46 @@ struct ForgetTarget {
   }
 };
 
+/// Adds the starts of `id` from the `reply` for the record or archive `key`. Returns any failure.
+std::optional<redis::Failure> add_starts(ForgetTarget& stored, const std::string& id,
+                                         const std::string& key, const redis::Reply& reply) {
+  store::OccurrenceRecord record = store::parse_record(reply, key, id);
+  if (record.error && redis::is_key_denied(reply.text))
+    record.error->reason += "; see PERMISSIONS in redlock-run-servers(7)";
+
+  const auto found = std::ranges::find(record.occurrences, id, &store::StoredOccurrence::id);
+  if (found == record.occurrences.end()) return record.error;
+  stored.is_known = true;
+  std::erase_if(found->starts, [](const core::Start& start) { return !start.counts(); });
+  core::merge(stored.starts, found->starts);
+  return std::nullopt;
+}
+
 ForgetTarget read_stored_occurrence(const config::Config& config, client::BatchClient& client) {
-  const auto readers = client.query<StartsReader>(client::Scope::one, config.lock);
+  const std::string& id = config.lock.occurrence.id;
+  const std::string record = store::occurrence_key(config.lock.key);
+  const std::string archive = store::archive_key(config.lock.key, id);
+  auto reads = client.query<client::FixedBatch>(
+      client::Scope::one,
+      redis::Query::Batch{store::record_command(record), store::record_command(archive)});
   ForgetTarget stored{.job = job::read_job(config, client)};
 
   // Adds the records before the archives, whose starts lack the details.
-  for (const StartsReader& reader : readers) stored.add(reader.recorded);
-  for (const StartsReader& reader : readers) {
-    stored.add(reader.archived);
-    stored.is_archive_denied = stored.is_archive_denied || reader.is_archive_denied;
+  for (client::FixedBatch& read : reads) {
+    if (!read.failure) read.failure = add_starts(stored, id, record, read.replies[0]);
+  }
+  for (client::FixedBatch& read : reads) {
+    const bool is_denied = !read.failure && redis::is_key_denied(read.replies[1].text);
+    if (is_denied) stored.is_archive_denied = true;
+    if (!read.failure && !is_denied)
+      read.failure = add_starts(stored, id, archive, read.replies[1]);
   }
 
-  job::Problems& problems = stored.job.problems;
-  for (const job::Problem& problem : job::problems_of(readers)) {
-    if (std::ranges::count(problems, problem.server_index, &job::Problem::server_index) == 0)
-      problems.push_back(problem);
+  const std::set<std::size_t> reported = job::failed_servers(stored.job.problems);
+  for (job::Problem& problem : job::problems_of(reads)) {
+    // In a cluster, this is the node that has the job.
+    problem.server = stored.job.lock().servers[problem.server_index].name;
+    if (!reported.contains(problem.server_index)) stored.job.problems.push_back(problem);
   }
   return stored;
 }

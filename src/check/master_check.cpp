@@ -262,8 +262,7 @@ std::list<MasterCheck> check_masters(const config::Config& config, client::Batch
 
     const auto listings =
         client.query_nodes<ListingCheck>(node.server_index, {node.endpoint}, config, &progress);
-    const ListingCheck& listing = listings.front();
-    node.facts.listing_failure = listing.failure ? listing.failure : listing.error;
+    node.facts.listing_failure = listings.front().problem();
   }
   return masters;
 }

@@ -19,9 +19,6 @@ namespace {
 /// The most SCAN calls for each master. One call covers 1,000 to 10,000 keys; see ScanCount.
 constexpr std::size_t kMaxPauseScans = 100;
 
-/// Pause keys by the name of their job.
-using PauseKeys = std::map<std::string, std::string>;
-
 class PauseScan : public job::KeyScan {
  public:
   PauseScan(const config::Config& config, job::Progress* progress, std::size_t index)
@@ -30,7 +27,8 @@ class PauseScan : public job::KeyScan {
     limit_scans(kMaxPauseScans);
   }
 
-  PauseKeys found;
+  /// Pause keys by the name of their job.
+  std::map<std::string, std::string> found;
 
  private:
   void on_key(const std::string& key) override {
@@ -42,27 +40,6 @@ class PauseScan : public job::KeyScan {
   const std::string prefix_;
 };
 
-/// Reads each job's pause key on one server. A scan may be incomplete, so it proves no absence.
-class PauseRead : public client::Pipeline {
- public:
-  PauseRead(const PauseKeys& keys, std::size_t /*index*/) : Pipeline(Routing::follow) {
-    for (const auto& entry : keys) {
-      send(store::single_key_status_command(entry.second),
-           [this, name = entry.first](const redis::Reply& reply) {
-             if (const auto status = store::parse_lock_status(reply)) {
-               is_paused[name] = status->pause.has_value();
-             } else {
-               error = redis::classify_unexpected(reply);
-             }
-           });
-    }
-  }
-
-  /// Whether each job, by name, is paused here. Omits the jobs that could not be read.
-  std::map<std::string, bool> is_paused;
-  std::optional<redis::Failure> error;
-};
-
 }  // namespace
 
 std::vector<Finding> check_pauses(const config::Config& config, client::BatchClient& client,
@@ -71,33 +48,43 @@ std::vector<Finding> check_pauses(const config::Config& config, client::BatchCli
   if (masters.size() == 1) return {};
 
   std::vector<Finding> findings;
-  const auto report_failure = [&findings](const auto& query) {
-    const std::optional<redis::Failure>& error = query.failure ? query.failure : query.error;
+  const auto report_failure = [&findings](const std::string& server,
+                                          const std::optional<redis::Failure>& error) {
     if (!error) return;
     findings.push_back({report::Severity::warning, kIncomplete,
                         fmt::format("{}: the search for leftover pauses did not finish: {}; use "
                                     "--status for each job",
-                                    query.server, report::strip_trailing_period(error->reason))});
+                                    server, report::strip_trailing_period(error->reason))});
   };
 
   job::Progress progress(log);
-  PauseKeys keys;
+  std::map<std::string, std::string> keys;
   for (std::size_t i = 0; i < masters.size(); ++i) {
     for (PauseScan& scan : client.query_nodes<PauseScan>(i, masters[i], config, &progress)) {
-      report_failure(scan);
+      report_failure(scan.server, scan.problem());
       keys.merge(scan.found);
     }
   }
   if (keys.empty()) return findings;
 
+  // Reads each key on every server, because an incomplete scan proves no absence.
+  redis::Query::Batch batch;
+  for (const auto& [name, key] : keys) batch.push_back(store::single_key_status_command(key));
+
   std::map<std::string, job::PauseSpread> jobs;
   for (std::size_t i = 0; i < masters.size(); ++i) {
     if (masters[i].empty()) continue;
-    for (const PauseRead& read : client.query_nodes<PauseRead>(i, {masters[i].front()}, keys)) {
-      report_failure(read);
-      for (const auto& [name, is_paused] : read.is_paused)
-        jobs[name].add(config.servers.urls[i].display(), is_paused);
+    auto reads = client.query_nodes<client::FixedBatch>(i, {masters[i].front()}, batch);
+    client::FixedBatch& read = reads.front();
+
+    auto key = keys.begin();
+    for (const redis::Reply& reply : read.replies) {
+      const std::string& name = (key++)->first;
+      const std::optional<store::LockStatus> status = store::parse_lock_status(reply);
+      if (status) jobs[name].add(config.servers.urls[i].display(), status->pause.has_value());
+      if (!status && !read.failure) read.failure = redis::classify_unexpected(reply);
     }
+    report_failure(read.server, read.failure);
   }
 
   for (const auto& [name, spread] : jobs) {

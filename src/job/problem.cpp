@@ -1,12 +1,20 @@
 #include "job/problem.h"
 
 #include <algorithm>
-#include <set>
 
 #include "config/exit_code.h"
 #include "core/deadlines.h"
 
 namespace redlock::job {
+
+std::set<std::size_t> failed_servers(const Problems& problems,
+                                     const std::function<bool(const redis::Failure&)>& counts) {
+  std::set<std::size_t> servers;
+  for (const Problem& problem : problems) {
+    if (!counts || counts(problem.failure)) servers.insert(problem.server_index);
+  }
+  return servers;
+}
 
 void add_new_problems(Problems& known, const Problems& problems) {
   constexpr std::ptrdiff_t kMaxProblems = 20;
@@ -27,18 +35,12 @@ std::size_t min_confirming(std::size_t servers, std::size_t unread) {
 }
 
 bool has_quorum(const Problems& problems, std::size_t servers) {
-  std::set<std::size_t> failed;
-  for (const Problem& problem : problems) failed.insert(problem.server_index);
-  return failed.size() < blocking_count(servers);
+  return failed_servers(problems).size() < blocking_count(servers);
 }
 
 int exit_status(const Problems& problems, std::size_t blocking) {
   const auto count_servers = [&problems](redis::Failure::Kind kind) {
-    std::set<std::size_t> servers;
-    for (const Problem& problem : problems) {
-      if (problem.failure.kind == kind) servers.insert(problem.server_index);
-    }
-    return servers.size();
+    return failed_servers(problems, [kind](const auto& one) { return one.kind == kind; }).size();
   };
 
   using enum redis::Failure::Kind;

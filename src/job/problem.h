@@ -2,7 +2,9 @@
 #pragma once
 
 #include <cstddef>
+#include <functional>
 #include <list>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -35,6 +37,10 @@ Problems problems_of(const std::list<Handler>& handlers) {
   }
   return problems;
 }
+
+/// The indexes of the servers that have one of the `problems`, optionally only of a certain kind.
+std::set<std::size_t> failed_servers(const Problems& problems,
+                                     const std::function<bool(const redis::Failure&)>& counts = {});
 
 /// Adds the `problems` that are not `known`; at most 20 per server, as every job may have one.
 void add_new_problems(Problems& known, const Problems& problems);

@@ -17,26 +17,6 @@ constexpr Duration kMaxOutageWait = Duration::seconds(300);
 constexpr Duration kMinRetryDelay = Duration::seconds(1);
 constexpr Duration kMaxRetryDelay = Duration::seconds(15);
 
-/// Reads one key, in the same way as the keys of a job, to find out whether a node has returned.
-class Poll : public client::Pipeline {
- public:
-  Poll(const LockKey& key, std::size_t /*index*/) : Pipeline(Routing::follow) {
-    send(store::history_command(key, store::HistoryKey::standard),
-         [this](const redis::Reply& reply) {
-           if (reply.kind == redis::Reply::Kind::error) failure = redis::classify_unexpected(reply);
-         });
-  }
-};
-
-/// The indexes of the servers whose problem is an outage.
-std::set<std::size_t> missing_servers(const job::Problems& problems) {
-  std::set<std::size_t> missing;
-  for (const job::Problem& problem : problems) {
-    if (client::is_outage(problem.failure)) missing.insert(problem.server_index);
-  }
-  return missing;
-}
-
 }  // namespace
 
 OutageWait::OutageWait(const config::Config& config, client::BatchClient& client)
@@ -48,7 +28,7 @@ OutageWait::OutageWait(const config::Config& config, client::BatchClient& client
 }
 
 bool OutageWait::before_reading_again(const job::Problems& problems) {
-  std::set<std::size_t> missing = missing_servers(problems);
+  std::set<std::size_t> missing = job::failed_servers(problems, client::is_outage);
   if (can_do_without(missing) || !sleep()) return false;
 
   // At the deadline, the jobs are read again in any case, because the first reading is outdated.
@@ -64,15 +44,22 @@ bool OutageWait::can_do_without(const std::set<std::size_t>& missing) const {
   return missing.size() < job::blocking_count(config_.servers.urls.size());
 }
 
-/// Returns those of the `missing` servers that are still missing. In a cluster, a listing needs
-/// every master, and a single job only its own.
+/// Reads one key, and returns those of the `missing` servers that are still missing. In a cluster,
+/// a listing needs every master, and a single job only its own.
 std::set<std::size_t> OutageWait::poll(const std::set<std::size_t>& missing) {
   const config::LockConfig& lock = config_.lock;
   const bool is_listing = lock.name.get().empty();
   const LockKey key =
       is_listing ? LockKey(lock.prefix + std::string(store::kScratchName)) : lock.key;
   const client::Scope scope = is_listing ? client::Scope::masters : client::Scope::one;
-  return missing_servers(job::problems_of(client_.query_servers<Poll>(missing, scope, key)));
+  const redis::Query::Batch batch{store::history_command(key, store::HistoryKey::standard)};
+
+  auto reads = client_.query_servers<client::FixedBatch>(missing, scope, batch);
+  for (client::FixedBatch& read : reads) {
+    if (!read.failure && read.replies.front().kind == redis::Reply::Kind::error)
+      read.failure = redis::classify_unexpected(read.replies.front());
+  }
+  return job::failed_servers(job::problems_of(reads), client::is_outage);
 }
 
 bool OutageWait::before_voting_again(const std::vector<client::NoticeVote>& votes) {

@@ -103,8 +103,7 @@ std::vector<Alert> store_first_check(const config::Config& config, client::Batch
 void mark_repeats(const config::Config& config, client::BatchClient& client, OutageWait& wait,
                   const job::ListingResult& listing, std::size_t job_count,
                   std::vector<Alert>& alerts) {
-  std::set<std::size_t> failing;
-  for (const job::Problem& problem : listing.problems) failing.insert(problem.server_index);
+  std::set<std::size_t> failing = job::failed_servers(listing.problems);
   if (listing.is_complete) {
     for (const Alert& alert : store_first_check(config, client, wait, job_count, failing))
       alerts.push_back(alert);
