@@ -25,12 +25,6 @@ bool has_holder(const job::Lock& lock) {
   return lock.holder.has_value();
 }
 
-/// Whether the server has rejected the script, but may accept one that omits the wait queue.
-bool rejects_notification(const redis::Reply& reply) {
-  return redis::needs_fewer_keys(reply) || redis::is_key_denied(reply.text) ||
-         redis::is_cross_slot(reply.text) || redis::is_script_rejected(reply.text);
-}
-
 /// Deletes each of the job's `locks` on one server, unless its holder there has changed. `job` must
 /// outlive the query.
 class BreakQuery : public client::Pipeline {
@@ -60,7 +54,8 @@ class BreakQuery : public client::Pipeline {
  private:
   void send_break(const redis::Command& command, const job::Lock& lock, const std::string& token) {
     send(command, [this, &lock, &token](const redis::Reply& reply) {
-      if (!rejects_notification(reply)) return on_break_reply(reply, lock, token);
+      if (!redis::needs_fewer_keys(reply) && !redis::rejects_script_or_keys(reply.text))
+        return on_break_reply(reply, lock, token);
       // Deletes the key without a notification. The waiters find out by polling.
       send(store::delete_command(lock.key, token),
            [this, &lock, &token](const redis::Reply& next) { on_break_reply(next, lock, token); });

@@ -28,14 +28,6 @@ namespace {
 /// The TTL of the trial's locks. It ignores --ttl, so that they cannot expire during the trial.
 constexpr Duration kTrialTtl = Duration::seconds(600);
 
-/// Whether the server has rejected the script or its keys without executing anything. A real run
-/// then continues without the wait queue; see KeyFallbacks::simplify().
-bool is_rejected(const redis::Reply& reply) {
-  return reply.kind == redis::Reply::Kind::error &&
-         (redis::is_key_denied(reply.text) || redis::is_cross_slot(reply.text) ||
-          redis::is_script_rejected(reply.text));
-}
-
 class KeyRemoval : public client::Pipeline {
  public:
   KeyRemoval(const std::set<std::string>& keys, std::size_t /*index*/) : KeyRemoval() {
@@ -52,7 +44,9 @@ class KeyRemoval : public client::Pipeline {
     for (const std::string& key : keys) {
       send(redis::eval_command("return redis.call('DEL', KEYS[1])", {key}),
            [this](const redis::Reply& reply) {
-             if (reply.kind == redis::Reply::Kind::error && !is_rejected(reply)) has_failed_ = true;
+             if (reply.kind == redis::Reply::Kind::error &&
+                 !redis::rejects_script_or_keys(reply.text))
+               has_failed_ = true;
            });
     }
   }
@@ -197,12 +191,14 @@ class Trial : public KeyRemoval {
     return request;
   }
 
+  /// A real run continues without the wait queue if that is rejected; see KeyFallbacks::simplify().
   void queue(const store::LeaseParameters& run) {
     const store::Request request = request_for(run, core::RequestKind::queue);
     // Expect `gone` with --slots, because the first run holds only one slot and another is free.
     const auto expected = slots_.size() > 1 ? core::ReplyCode::gone : core::ReplyCode::held;
     execute(run, request, [this, request, expected](const redis::Reply& reply) {
-      if (!is_rejected(reply)) verify("joining the wait queue", request, reply, expected);
+      if (!redis::rejects_script_or_keys(reply.text))
+        verify("joining the wait queue", request, reply, expected);
     });
   }
 
@@ -214,7 +210,7 @@ class Trial : public KeyRemoval {
 
     const auto rejected = std::make_shared<bool>();
     execute(run, request, [this, request, rejected](const redis::Reply& reply) {
-      *rejected = is_rejected(reply);
+      *rejected = redis::rejects_script_or_keys(reply.text);
       if (!*rejected) verify("handing over a lock", request, reply, core::ReplyCode::granted);
     });
     execute(run, fallback, [this, fallback, rejected](const redis::Reply& reply) {

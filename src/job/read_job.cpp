@@ -316,8 +316,7 @@ class JobReader : public client::Pipeline {
       if (reply.kind == redis::Reply::Kind::array) return;
 
       // A rejected script means no slots unless the history has some: runs would be rejected too.
-      const bool rejected = redis::is_key_denied(reply.text) || redis::is_cross_slot(reply.text) ||
-                            redis::is_script_rejected(reply.text);
+      const bool rejected = redis::rejects_script_or_keys(reply.text);
       if (redis::needs_fewer_keys(reply) || (rejected && has_slot_runs(copy.history)))
         return probe_slots(copy);
       if (!rejected && !copy.lock_failure) copy.lock_failure = redis::classify_unexpected(reply);

@@ -321,6 +321,10 @@ bool is_script_rejected(std::string_view error) {
   return cause_of(error) == Cause::script_rejected;
 }
 
+bool rejects_script_or_keys(std::string_view error) {
+  return is_key_denied(error) || is_cross_slot(error) || is_script_rejected(error);
+}
+
 bool is_unknown_command(std::string_view error) {
   return cause_of(error) == Cause::unknown_command || is_unknown_in_script(error);
 }

@@ -138,6 +138,8 @@ bool is_cross_slot(std::string_view error);
 bool is_wrong_type(std::string_view error);
 /// Whether a proxy has rejected the text of a script, so that only a simpler one can succeed.
 bool is_script_rejected(std::string_view error);
+/// Whether the ACL or a proxy has rejected a script or its keys, so that a simpler one may succeed.
+bool rejects_script_or_keys(std::string_view error);
 /// Whether the server lacks the command of the request, or one that its script has called.
 bool is_unknown_command(std::string_view error);
 /// Whether a script has called a command that the server lacks. Such an error does not name it.
