@@ -10,7 +10,7 @@
 #include "inspect/job_text.h"
 #include "inspect/output.h"
 #include "inspect/schedule_text.h"
-#include "job/read_histories.h"
+#include "job/find_jobs.h"
 #include "os/terminal.h"
 #include "report/table.h"
 

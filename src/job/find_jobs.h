@@ -26,4 +26,9 @@ struct ListingResult {
 ListingResult find_jobs(const config::Config& config, client::BatchClient& client,
                         const ReadPlan& plan, Log& log, const OnJob& on_job);
 
+/// For --history: calls `on_job` for the job that `config` names, even if it has no data, or else
+/// for each that matches the glob. The runs of a slot are listed under its job.
+ListingResult read_histories(const config::Config& config, client::BatchClient& client, Log& log,
+                             const OnJob& on_job);
+
 }  // namespace redlock::job

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <deque>
 #include <memory>
 #include <utility>
 
@@ -104,33 +105,20 @@ class JobReader : public client::Pipeline {
         config_(config),
         plan_(plan),
         select_(std::move(select)),
-        is_listing_(is_listing) {}
+        is_listing_(is_listing) {
+    if (plan.history == ReadPlan::History::none) steps_.resize(1);
+  }
 
  private:
-  enum class Step { records, locks, recheck, done };
+  using Step = void (JobReader::*)(JobCopy&);
   using OnHistory = std::function<void(store::History)>;
 
   /// Starts the next step when the previous one has no commands left. Steps cannot share a batch,
   /// because redirects reorder its commands.
   void finish_batch() override {
-    if (has_commands()) return;
-    switch (next_step_) {
-      case Step::records:
-        copies_ = select_(*this);
-        for (JobCopy* copy : copies_) read_records(*copy);
-        next_step_ = plan_.history == ReadPlan::History::none ? Step::done : Step::locks;
-        break;
-      case Step::locks:
-        for (JobCopy* copy : copies_) read_locks(*copy);
-        next_step_ = Step::recheck;
-        break;
-      case Step::recheck:
-        for (JobCopy* copy : copies_) recheck(*copy);
-        next_step_ = Step::done;
-        break;
-      case Step::done:
-        break;
-    }
+    if (has_commands() || steps_.empty()) return;
+    for (JobCopy* copy : select_(*this)) std::invoke(steps_.front(), this, *copy);
+    steps_.pop_front();
   }
 
   void read_records(JobCopy& copy) {
@@ -369,8 +357,8 @@ class JobReader : public client::Pipeline {
   const ReadPlan plan_;
   const SelectCopies select_;
   const bool is_listing_;
-  std::vector<JobCopy*> copies_;
-  Step next_step_ = Step::records;
+  /// The steps that have not started yet.
+  std::deque<Step> steps_{&JobReader::read_records, &JobReader::read_locks, &JobReader::recheck};
 };
 
 }  // namespace
@@ -387,7 +375,7 @@ Job read_job(const config::Config& config, client::BatchClient& client, const Re
     if (reader.failure) copies[reader.server_index].lock_failure = reader.failure;
   }
 
-  return merge(config, config.lock.name.get(), copies, current_time());
+  return merge(config, config.lock.name.get(), copies, {os::boot_now(), os::wall_now()});
 }
 
 std::vector<client::ServerResult> read_copies(const config::Config& config,
@@ -403,10 +391,6 @@ std::vector<client::ServerResult> read_copies(const config::Config& config,
     failed.push_back(node);
   }
   return failed;
-}
-
-Now current_time() {
-  return {.boot = os::boot_now(), .wall = os::wall_now()};
 }
 
 }  // namespace redlock::job

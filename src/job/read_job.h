@@ -42,6 +42,4 @@ std::vector<client::ServerResult> read_copies(const config::Config& config,
                                               const std::vector<redis::Endpoint>& nodes,
                                               const SelectCopies& select);
 
-Now current_time();
-
 }  // namespace redlock::job

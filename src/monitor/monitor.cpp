@@ -9,7 +9,7 @@
 #include "inspect/history_metrics.h"
 #include "inspect/job_json.h"
 #include "inspect/output.h"
-#include "job/read_histories.h"
+#include "job/find_jobs.h"
 #include "monitor/evaluation.h"
 #include "monitor/outage_wait.h"
 #include "monitor/remind.h"
