@@ -1,5 +1,4 @@
-#include "check/address_check.h"
-
+// For --check: finds a host name that leads to two masters, each of which would grant the lock.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -9,6 +8,7 @@
 #include <vector>
 
 #include "base/text.h"
+#include "check/check.h"
 #include "redis/errors.h"
 #include "redis/server_info.h"
 

@@ -12,13 +12,10 @@
 
 #include "base/printable.h"
 #include "base/text.h"
-#include "check/address_check.h"
 #include "check/findings.h"
 #include "check/master_check.h"
 #include "check/outage_tolerance.h"
-#include "check/replica_check.h"
 #include "check/server_changes.h"
-#include "check/trial_run.h"
 #include "client/batch_client.h"
 #include "config/exit_code.h"
 #include "job/problem.h"
@@ -221,17 +218,12 @@ std::vector<std::vector<redis::Endpoint>> usable_masters(const config::Config& c
 
 /// The exit status: 78 for a definite failure, otherwise 69 for an incomplete check, otherwise 0.
 int findings_status(const std::vector<ServerFindings>& servers, std::vector<Finding> findings) {
-  for (const ServerFindings& entry : servers) {
+  for (const ServerFindings& entry : servers)
     findings.insert(findings.end(), entry.findings.begin(), entry.findings.end());
-  }
 
-  int code = 0;
-  for (const Finding& finding : findings) {
-    if (finding.severity != Severity::bad) continue;
-    if (finding.category != kIncomplete) return config::kExitConfig;
-    code = config::kExitUnavailable;
-  }
-  return code;
+  if (!has_failure(findings)) return 0;
+  std::erase_if(findings, [](const Finding& finding) { return finding.category == kIncomplete; });
+  return has_failure(findings) ? config::kExitConfig : config::kExitUnavailable;
 }
 
 }  // namespace

@@ -1,6 +1,7 @@
-// --check: checks each configured server, and the server list as a whole.
+// --check: checks each configured server, and the server list as a whole. Also declares its steps.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -15,6 +16,19 @@ namespace redlock::check {
 /// quorum, 69 if the only failure is an incomplete check, otherwise 78. Leaves no keys on the
 /// servers.
 int check_servers(const config::Config& config, client::BatchClient& client, Log& log);
+
+/// Queries each address of the host in `url`, which `client` must have queried before as the server
+/// `index`. Returns nullopt if they lead to at most one master, or to one cluster.
+std::optional<Finding> check_addresses(const redis::Url& url, std::size_t index,
+                                       client::BatchClient& client);
+
+/// Performs trial runs on `master`, which must own `scratch_key`, and returns the first problem or
+/// nullopt. With `has_record`, some have an occurrence, except with --slots. Each trial uses new
+/// keys in that hash slot, so concurrent trials are independent. The keys are deleted afterwards;
+/// the finding says so if that has failed.
+std::optional<Finding> run_trial(const config::Config& config, client::BatchClient& client,
+                                 const client::ServerResult& master, const LockKey& scratch_key,
+                                 bool has_record);
 
 /// Warns of each job that is paused on only some servers, and of each master on which the bounded
 /// search is incomplete. `masters` lists the reachable masters for each URL.

@@ -55,6 +55,11 @@ class MasterCheck : public client::Pipeline {
 std::list<MasterCheck> check_masters(const config::Config& config, client::BatchClient& client,
                                      Log& log);
 
+/// Adds the permissions, clocks and certificates of its replicas to the facts about `master`.
+/// `successors` are the addresses that runs can get after a failover; nullopt if they are unknown.
+void check_replicas(const config::Config& config, client::BatchClient& client, MasterCheck& master,
+                    const std::optional<std::vector<redis::Endpoint>>& successors);
+
 /// How far a server's clock is ahead of ours: the smallest offset that fits its reply to TIME,
 /// which `took` this long. Negative if the clock is behind.
 std::optional<Duration> parse_clock_offset(const redis::Reply& time, Duration took);

@@ -15,8 +15,8 @@
 namespace redlock::check {
 namespace {
 
-constexpr std::string_view kRequiredCommands[] = {"eval",    "get", "set", "pttl",
-                                                  "pexpire", "del", "wait"};
+constexpr const char* kRequiredCommands[] = {"eval",    "get", "set", "pttl",
+                                             "pexpire", "del", "wait"};
 
 /// Optional permissions, and the effect of missing them.
 struct OptionalPermission {
@@ -131,8 +131,7 @@ class PermissionChecks {
   /// Names the required commands that a script cannot call. Returns whether there are none.
   bool check_disabled() {
     std::vector<std::string> disabled;
-    for (const std::string_view name : kRequiredCommands) {
-      const std::string command(name);
+    for (const char* const command : kRequiredCommands) {
       if (redis::is_unknown_in_script(facts_.error_of(command)))
         disabled.push_back(command_name(command));
     }
@@ -150,8 +149,7 @@ class PermissionChecks {
 
     std::string missing;
     std::string denial;
-    for (const std::string_view name : kRequiredCommands) {
-      const std::string command(name);
+    for (const char* const command : kRequiredCommands) {
       const std::string error = facts_.error_of(command);
       if (error.empty() || redis::is_unknown_in_script(error)) continue;
 

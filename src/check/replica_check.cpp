@@ -1,8 +1,8 @@
-#include "check/replica_check.h"
-
+// For --check: finds out whether runs could use a replica after a failover.
 #include <algorithm>
 #include <string>
 
+#include "check/master_check.h"
 #include "check/scratch_keys.h"
 #include "redis/errors.h"
 

@@ -1,5 +1,4 @@
-#include "check/trial_run.h"
-
+// For --check: executes the scripts of real runs on scratch keys, and verifies the replies.
 #include <fmt/format.h>
 #include <unistd.h>
 
@@ -12,6 +11,7 @@
 
 #include "base/printable.h"
 #include "base/wall_time.h"
+#include "check/check.h"
 #include "check/permissions.h"
 #include "check/scratch_keys.h"
 #include "client/key_fallbacks.h"
