@@ -116,17 +116,18 @@ endfunction()
 
 rr_add_tests(unit rr_test_support)
 rr_link_first(unit ${layers})
-# The simulator links the core alone, which proves that the core needs nothing else.
+# The simulator drives the core, and reports its incidents as a run does.
 file(GLOB simulator CONFIGURE_DEPENDS sim/*.cpp sim/*.h)
 list(FILTER simulator EXCLUDE REGEX "_test\\.cpp$")
 add_library(rr_sim STATIC ${simulator})
 target_include_directories(rr_sim PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
-target_link_libraries(rr_sim PUBLIC rr_core)
+target_link_libraries(rr_sim PUBLIC rr_core PRIVATE rr_report)
 # Optimised, because the tests execute thousands of simulation runs. -O2 would only add compile time.
 target_compile_options(rr_sim PRIVATE -O1)
 rr_add_tests(sim)
 rr_link_first(sim rr_sim rr_core rr_schedule)
-# The model checker also links only the core, and is optimised because it visits millions of states.
+# The model checker links only the core, which proves that the core needs nothing else. It is optimised because it visits
+# millions of states.
 file(GLOB searcher CONFIGURE_DEPENDS model/*.cpp model/*.h)
 list(FILTER searcher EXCLUDE REGEX "_test\\.cpp$")
 add_library(rr_model STATIC ${searcher})

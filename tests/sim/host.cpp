@@ -87,6 +87,7 @@ void Host::begin(const Command& command) {
   run_ = std::make_unique<core::Run>(config, draw_);
   for (const auto& link : links) link->set_limit(run_->lease().connect_limit());
   world_.checks.on_run_start(*this);
+  world_.mail.on_run_start(*this);
   if (world_.plan.broken.starts_before_granted) guard.start_unchecked(command.job);
   feed(core::Begin{});
   schedule_turn();

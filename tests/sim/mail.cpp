@@ -7,17 +7,35 @@
 
 #include "core/deadlines.h"
 #include "core/incident.h"
+#include "report/incidents.h"
 #include "sim/world.h"
 
 namespace redlock::sim {
 
+struct Mailbox::Observer {
+  explicit Observer(const Host& host) : finder(config, host.run()->lease()) {
+    config.lock.occurrence.id = host.command().occurrence;
+    config.lock.slot_keys.resize(host.run()->lease().config().slots);
+  }
+
+  config::Config config;
+  report::IncidentFinder finder;
+};
+
 Mailbox::Mailbox(World& world)
-    : world_(world), rng_(~world.plan.seed), granted_run_(world.plan.hosts) {}
+    : world_(world), rng_(~world.plan.seed), observers_(world.plan.hosts) {}
+
+Mailbox::~Mailbox() = default;
+
+void Mailbox::on_run_start(const Host& host) {
+  observers_[host.index] = std::make_unique<Observer>(host);
+}
 
 void Mailbox::on_effect(const Host& host, const core::RunEffect& effect) {
+  observers_[host.index]->finder.on_effect(effect);
+
   const std::string& id = host.command().occurrence;
   if (const auto* granted = std::get_if<core::Granted>(&effect)) {
-    granted_run_[host.index] = host.run_id();
     if (granted->unfinished_run) print({Mail::Kind::unfinished, host.index, id});
   } else if (const auto* released = std::get_if<core::Released>(&effect)) {
     if (!released->recorded || released->loss || (!released->free && !released->found_key_missing))
@@ -26,43 +44,27 @@ void Mailbox::on_effect(const Host& host, const core::RunEffect& effect) {
 }
 
 void Mailbox::on_run_end(const Host& host, const core::Verdict& verdict) {
-  const core::Lease& lease = host.run()->lease();
   const std::string& id = host.command().occurrence;
   if (!core::is_routine(verdict)) return print({Mail::Kind::failure, host.index, id});
-  if (id.empty()) return;
-  const std::string run = run_name(host.run_id());
-  if (core::is_dropped(lease, verdict)) {
-    const std::string& holder = lease.last_held().value().holder.id;
-    report_once(host, {run, kSkipCause, id, holder}, {Mail::Kind::dropped, host.index, id}, "");
+
+  const report::Incidents incidents = observers_[host.index]->finder.find(verdict, host.local());
+  for (const report::Incident& incident : incidents.all) {
+    if (incident.message.empty()) continue;
+    const std::string& unfinished = incident.unfinished_run;
+    const Mail::Kind kind = unfinished.empty() ? Mail::Kind::dropped : Mail::Kind::unfinished;
+    const Notice notice{incidents.run, incident.notice.cause, incident.notice.subject,
+                        incident.holder};
+    report_once(host, incidents.servers, notice, {kind, host.index, id}, unfinished);
   }
-  if (verdict.ending == core::Ending::late)
-    report_once(host, {run, kSkipCause, id}, {Mail::Kind::dropped, host.index, id}, "");
-  const bool skipped = verdict.ending == core::Ending::late ||
-                       verdict.ending == core::Ending::already_done ||
-                       verdict.ending == core::Ending::exhausted;
-  std::string unfinished;
-  if (const std::optional<core::Start> last = core::unfinished_last_attempt(lease, verdict)) {
-    unfinished = last->run;
-  } else if (const std::optional<core::PastRun> previous = lease.unfinished_run();
-             previous && skipped && granted_run_[host.index] != host.run_id()) {
-    unfinished = previous->id;
-  } else {
-    return;
-  }
-  const std::string cause = "unfinished:" + unfinished;
-  report_once(host, {run, cause, cause}, {Mail::Kind::unfinished, host.index, id}, unfinished);
 }
 
-void Mailbox::report_once(const Host& host, const Notice& notice, const Mail& mail,
+void Mailbox::report_once(const Host& host, const std::vector<std::size_t>& servers,
+                          const Notice& notice, const Mail& mail,
                           const std::string& unfinished_run) {
-  const core::Lease& lease = host.run()->lease();
   const Plan& plan = world_.plan;
   const auto reporters = std::make_shared<std::vector<std::optional<std::string>>>();
   Duration longest;
-  for (std::size_t i = 0; i < host.links.size(); ++i) {
-    // As in report::IncidentFinder::find().
-    const TimePoint awaited = lease.report(ServerIndex(i)).awaiting_since;
-    if (awaited + plan.timing.node_timeout <= host.local()) continue;
+  for (const std::size_t i : servers) {
     const Duration delay = rng_.up_to(plan.max_connect_time + plan.max_delay);
     longest = std::max(longest, delay);
     world_.schedule.in(delay, [=, this, &link = *host.links[i]] {
@@ -75,13 +77,13 @@ void Mailbox::report_once(const Host& host, const Notice& notice, const Mail& ma
       reporters->push_back(replies ? std::optional(reporter) : std::nullopt);
     });
   }
-  world_.schedule.in(longest, [=, this, servers = host.links.size()] {
+  world_.schedule.in(longest, [=, this, count = host.links.size()] {
     const auto has_quorum = [&](const std::optional<std::string>& reporter) {
       const auto votes = static_cast<std::size_t>(std::ranges::count(*reporters, reporter));
-      return reporter && votes >= core::quorum_of(servers);
+      return reporter && votes >= core::quorum_of(count);
     };
     if (std::ranges::none_of(*reporters, has_quorum)) undecided_.insert(notice.cause);
-    if (core::select_reporter(notice.reporter, *reporters, servers) == notice.reporter) print(mail);
+    if (core::select_reporter(notice.reporter, *reporters, count) == notice.reporter) print(mail);
   });
 }
 

@@ -1,8 +1,8 @@
-// The errors that runs print with -q, for which cron would send mail. The decisions are those of
-// the core; this file combines them like src/report and src/run/report_once.cpp.
+// The errors that runs print with -q, for which cron would send mail. The real IncidentFinder finds
+// the incidents; this file models their vote in src/run/report_once.cpp.
 #pragma once
 
-#include <cstdint>
+#include <memory>
 #include <set>
 #include <string>
 #include <vector>
@@ -35,7 +35,10 @@ struct Mail {
 class Mailbox {
  public:
   explicit Mailbox(World& world);
+  ~Mailbox();
 
+  /// Call before the first input of a run.
+  void on_run_start(const Host& host);
   /// Call with each effect of a run, before it is performed.
   void on_effect(const Host& host, const core::RunEffect& effect);
   /// An incident is printed only after the servers have replied, which takes until after the end of
@@ -47,9 +50,11 @@ class Mailbox {
   bool was_undecided(const std::string& cause) const { return undecided_.contains(cause); }
 
  private:
-  /// Registers `notice` with the servers, and prints `mail` if they select this run.
-  void report_once(const Host& host, const Notice& notice, const Mail& mail,
-                   const std::string& unfinished_run);
+  struct Observer;
+
+  /// Registers `notice` with the `servers`, and prints `mail` if they select this run.
+  void report_once(const Host& host, const std::vector<std::size_t>& servers, const Notice& notice,
+                   const Mail& mail, const std::string& unfinished_run);
   void print(Mail mail);
 
   World& world_;
@@ -57,7 +62,7 @@ class Mailbox {
   Rng rng_;
   std::vector<Mail> mails_;
   std::set<std::string> undecided_;
-  std::vector<std::uint64_t> granted_run_;  ///< the last one, by host
+  std::vector<std::unique_ptr<Observer>> observers_;  ///< of the last run, by host
 };
 
 }  // namespace redlock::sim

@@ -44,7 +44,7 @@ void RunHistory::record_release(const std::string& run, core::Attempt attempt,
 
 void RunHistory::record_unknown(const std::string& run) {
   for (Entry& entry : entries_) {
-    if (entry.run == run) entry.unfinished = false;
+    if (!run.empty() && entry.run.starts_with(run)) entry.unfinished = false;
   }
 }
 
