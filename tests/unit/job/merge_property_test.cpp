@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <memory>
 #include <random>
 #include <string>
 #include <vector>
@@ -12,7 +13,7 @@
 #include "support/seed.h"
 #include "support/test_size.h"
 #include "support/wall_time.h"
-#include "unit/job/job_copies.h"
+#include "unit/job/stored_job.h"
 
 namespace redlock::job::merge_property {
 namespace {
@@ -33,7 +34,7 @@ Ms on_grid(Ms time) {
 }
 
 struct TrueRun {
-  std::string id;
+  std::uint32_t number = 0;
   Ms start = 0;
   /// For `unknown`, when the host has died; for `running`, the time of the merge.
   Ms end = 0;
@@ -44,8 +45,16 @@ struct TrueRun {
   std::optional<std::size_t> contended_server = {};
 
   bool has_result() const { return state == RunState::success || state == RunState::failure; }
-  std::string token() const {
-    return fmt::format("{}{}.1@host:1:{}", id, std::string(24, '0'), host_time / kSecond);
+  std::string id() const { return test::StoredRun{.number = number}.id(); }
+
+  /// The lease of a run without a result outlasts its `end`.
+  test::StoredJob::RunPointer stored() const {
+    return std::make_shared<test::StoredRun>(
+        test::StoredRun{.number = number,
+                        .start = start / kSecond,
+                        .skew = (host_time - start) / kSecond,
+                        .end = (has_result() ? end : end + kLeaseTime) / kSecond,
+                        .result = has_result() ? state : RunState::running});
   }
 };
 
@@ -64,54 +73,39 @@ struct Fault {
   Ms step = 0;
 };
 
-/// The keys of one server, as written by store/lua/lib/acquire.lua and history.lua.
-class ServerModel {
+/// Decides whether and when the requests of the runs reach the keys of a server with a fault.
+class FaultyServer {
  public:
-  explicit ServerModel(const Fault& fault) : fault_(fault) {}
+  using RunPointer = test::StoredJob::RunPointer;
+
+  explicit FaultyServer(const Fault& fault) : fault_(fault) {}
 
   /// Returns the fencing token that the server issues in time, or 0.
-  std::uint64_t acquire(const TrueRun& run) {
-    return execute(run.start, {run, Request::Kind::acquire}) ? counter_ : 0;
+  std::uint64_t acquire(const RunPointer& run) {
+    return execute(run->start * kSecond, {run, Request::Kind::acquire}) ? keys_.counter() : 0;
   }
   void raise(Ms time, std::uint64_t fence) {
-    if (!is_absent(time)) counter_ = std::max(counter_, fence);
+    if (!is_absent(time)) keys_.raise(fence);
   }
-  void release(const TrueRun& run) { execute(run.end, {run, Request::Kind::release}); }
-  void roll_back(const TrueRun& attempt) {
-    execute(attempt.start, {attempt, Request::Kind::roll_back});
+  void release(const RunPointer& run) {
+    execute(run->end * kSecond, {run, Request::Kind::release});
+  }
+  void roll_back(const RunPointer& attempt) {
+    execute(attempt->start * kSecond, {attempt, Request::Kind::roll_back});
   }
 
   /// `running` is the run that holds the lock, if any, and `fence` is its fencing token.
-  JobCopy read(Ms now, const TrueRun* running, std::uint64_t fence) {
+  JobCopy read(Ms now, const RunPointer& running, std::uint64_t fence) {
     if (fault_.kind == Fault::Kind::down) return test::failed_copy();
     advance_to(now);
+
     // The holder restores its key on a server that lacks it.
-    if (running != nullptr && (!holder_ || holder_->id != running->id)) {
-      counter_ = std::max(counter_, fence - 1);
-      apply(std::max(running->start, std::min(fault_.until, now)),
-            {*running, Request::Kind::acquire});
+    if (running && !keys_.read(clock(now)).locks[0].exists) {
+      keys_.raise(fence - 1);
+      keys_.acquire(running,
+                    clock(std::max(running->start * kSecond, std::min(fault_.until, now))));
     }
-    JobCopy copy = test::empty_copy();
-    const auto age = [&](Ms at) {
-      return Duration::milliseconds(std::max<Ms>(clock(now) - at, 0));
-    };
-    for (const Entry& entry : entries_) {
-      const TrueRun& run = entry.run;
-      store::HistoryEntry& stored = copy.history.runs.emplace_back();
-      stored = {.id = run.id,
-                .origin = {.host = "host", .since = from_unix(run.host_time / kSecond)},
-                .age = age(entry.at)};
-      if (!entry.has_ended) continue;
-      stored.took = Duration::milliseconds(run.end - run.start);
-      stored.state = run.state;
-    }
-    copy.history.fence = recorded_fence_;
-    copy.history.is_full = entries_.size() > store::kMaxHistoryEntries * 3 / 4;
-    if (success_at_) copy.history.success_age = age(*success_at_);
-    const bool is_held = holder_ && (running != nullptr || now < acquired_at_ + kLeaseTime);
-    copy.locks[0] = test::key_with(is_held ? holder_->token() : "");
-    copy.locks[0].fence = counter_;
-    return copy;
+    return keys_.read(clock(now));
   }
 
   /// Decides the order in which a frozen server serves the connections of different runs.
@@ -120,13 +114,8 @@ class ServerModel {
  private:
   struct Request {
     enum class Kind { acquire, release, roll_back };
-    TrueRun run;
+    RunPointer run;
     Kind kind;
-  };
-  struct Entry {
-    TrueRun run;
-    Ms at = 0;
-    bool has_ended = false;
   };
 
   bool is_absent(Ms time) const {
@@ -134,19 +123,17 @@ class ServerModel {
     return has_window && time >= fault_.from && time < fault_.until;
   }
 
-  Ms clock(Ms time) const {
-    return fault_.kind == Fault::Kind::clock_step && time >= fault_.from ? time + fault_.step
-                                                                         : time;
+  /// The server's time, in seconds.
+  std::int64_t clock(Ms time) const {
+    const bool has_stepped = fault_.kind == Fault::Kind::clock_step && time >= fault_.from;
+    return (has_stepped ? time + fault_.step : time) / kSecond;
   }
 
   bool execute(Ms time, const Request& request) {
     advance_to(time);
-    if (!is_absent(time)) {
-      apply(time, request);
-      return true;
-    }
+    if (!is_absent(time)) return apply(time, request);
     if (fault_.kind != Fault::Kind::frozen) return false;
-    if (connections_.empty() || connections_.back().front().run.id != request.run.id)
+    if (connections_.empty() || connections_.back().front().run != request.run)
       connections_.emplace_back();
     connections_.back().push_back(request);
     return false;
@@ -155,7 +142,7 @@ class ServerModel {
   void advance_to(Ms time) {
     if (fault_.kind == Fault::Kind::data_loss && time >= fault_.from) {
       const Ms restart = fault_.from;
-      *this = ServerModel({.until = restart});
+      *this = FaultyServer({.until = restart});
     }
     if (time < fault_.until) return;
     std::ranges::shuffle(connections_, order);
@@ -164,34 +151,17 @@ class ServerModel {
     }
   }
 
-  void apply(Ms time, const Request& request) {
-    const TrueRun& run = request.run;
-    std::erase_if(entries_, [&run](const Entry& entry) { return entry.run.id == run.id; });
-    if (request.kind == Request::Kind::acquire) {
-      counter_ = std::max(counter_ + 1, static_cast<std::uint64_t>(run.host_time));
-      recorded_fence_ = counter_;
-      holder_ = run;
-      acquired_at_ = time;
-    } else if (holder_ && holder_->id == run.id) {
-      holder_.reset();
-    }
-    if (request.kind == Request::Kind::roll_back) return;
-    const bool has_ended = request.kind == Request::Kind::release;
-    if (has_ended && run.state == RunState::success) success_at_ = clock(time);
-    entries_.insert(entries_.begin(), {run, clock(time), has_ended});
-    if (entries_.size() > store::kMaxHistoryEntries) entries_.pop_back();
+  /// Returns whether the request has acquired the lock.
+  bool apply(Ms time, const Request& request) {
+    if (request.kind == Request::Kind::release) keys_.release(request.run, clock(time));
+    if (request.kind == Request::Kind::roll_back) keys_.cancel(request.run, clock(time));
+    return request.kind == Request::Kind::acquire && keys_.acquire(request.run, clock(time));
   }
 
   Fault fault_;
   /// The requests that are waiting while the server is frozen.
   std::vector<std::vector<Request>> connections_;
-  /// The last updated first.
-  std::vector<Entry> entries_;
-  std::optional<Ms> success_at_;
-  std::uint64_t counter_ = 0;
-  std::uint64_t recorded_fence_ = 0;
-  std::optional<TrueRun> holder_;
-  Ms acquired_at_ = 0;
+  test::StoredJob keys_;
 };
 
 class Scenario {
@@ -243,7 +213,7 @@ class Scenario {
     // Rare successes are evicted, which leaves only their age.
     const Ms success_percent = between(0, 1) == 0 ? 4 : 60;
     for (Ms count = between(1, 70); count > 0; --count) {
-      TrueRun run{.id = fmt::format("{:08x}", runs.size() + 1), .start = now};
+      TrueRun run{.number = static_cast<std::uint32_t>(runs.size() + 1), .start = now};
       run.end = run.start + on_grid(between(0, kHour));
       if (between(1, 100) > success_percent)
         run.state = between(0, 9) == 0 ? RunState::unknown : RunState::failure;
@@ -258,27 +228,33 @@ class Scenario {
   }
 
   JobCopies execute_runs(const std::vector<Fault>& faults) {
-    std::vector<ServerModel> servers(faults.begin(), faults.end());
-    for (ServerModel& server : servers) server.order.seed(random_());
+    std::vector<FaultyServer> servers(faults.begin(), faults.end());
+    for (FaultyServer& server : servers) server.order.seed(random_());
+
     std::uint64_t fence = 0;
+    FaultyServer::RunPointer last;
     for (const TrueRun& run : runs) {
       if (run.contended_server) {
-        const TrueRun attempt{.id = "f" + run.id.substr(1),
-                              .start = run.start,
-                              .host_time = run.start + between(0, kSecond)};
+        const auto attempt = TrueRun{.number = ~run.number,
+                                     .start = run.start,
+                                     .end = run.start + kLeaseTime,
+                                     .host_time = run.start + between(0, 1) * kSecond}
+                                 .stored();
         servers[*run.contended_server].acquire(attempt);
         servers[*run.contended_server].roll_back(attempt);
       }
+      last = run.stored();
       fence = 0;
-      for (ServerModel& server : servers) fence = std::max(fence, server.acquire(run));
-      for (ServerModel& server : servers) {
+      for (FaultyServer& server : servers) fence = std::max(fence, server.acquire(last));
+      for (FaultyServer& server : servers) {
         server.raise(run.start, fence);
-        if (run.has_result()) server.release(run);
+        if (run.has_result()) server.release(last);
       }
     }
-    const TrueRun* const running = runs.back().state == RunState::running ? &runs.back() : nullptr;
+
+    if (runs.back().state != RunState::running) last = nullptr;
     JobCopies copies;
-    for (ServerModel& server : servers) copies.push_back(server.read(now, running, fence));
+    for (FaultyServer& server : servers) copies.push_back(server.read(now, last, fence));
     return copies;
   }
 
@@ -297,13 +273,13 @@ std::string first_difference(const Scenario& scenario) {
     // A stale server can fill the last place with an older run.
     if (&run - shown.data() == static_cast<std::ptrdiff_t>(expected))
       truth =
-          std::find_if(truth, scenario.runs.rend(), [&](auto& one) { return one.id == run.id; });
+          std::find_if(truth, scenario.runs.rend(), [&](auto& one) { return one.id() == run.id; });
     if (truth == scenario.runs.rend()) return fmt::format("run '{}' is invented", run.id);
     const Ms age = scenario.now - (truth->has_result() ? truth->end : truth->start);
-    if (run.id != truth->id || run.state != truth->state ||
+    if (run.id != truth->id() || run.state != truth->state ||
         std::abs(run.age.ms() - age) > kTolerance) {
       return fmt::format("run '{}' ({}, {} ms old) is shown for {} ({} ms old)", run.id,
-                         run.state_name(), run.age.ms(), truth->id, age);
+                         run.state_name(), run.age.ms(), truth->id(), age);
     }
     ++truth;
   }

@@ -1,4 +1,4 @@
-// A model of what one server stores about a job without slots, for the tests of the due time.
+// A model of what one server stores about a job without slots, for the tests of the merged job.
 // e2e/servers/lua_vs_job_model_test.cpp compares it with the Lua scripts. It has no archives, so an
 // occurrence must not be started again after it has left the record. Times are in seconds since the
 // epoch.
@@ -53,9 +53,12 @@ class StoredJob {
   /// --attempts of all runs.
   static constexpr std::uint32_t kAttempts = 3;
 
+  // A request is executed at `at` by the server's clock or, without that, when its run sends it.
+  using At = std::optional<std::int64_t>;
+
   /// Returns whether `run` gets the lock. A refused run with --schedule may leave a mark.
-  bool acquire(const RunPointer& run) {
-    const std::int64_t now = run->start;
+  bool acquire(const RunPointer& run, At at = {}) {
+    const std::int64_t now = at.value_or(run->start);
     expire(now);
     const bool is_paused = now < pause_end();
     if (is_paused || holder_ || run->is_late || is_finished(run->occurrence)) {
@@ -63,22 +66,25 @@ class StoredJob {
       return false;
     }
     holder_ = run;
-    counter_ = std::max(counter_ + 1, static_cast<std::uint64_t>(now + run->skew) * 1000);
+    lease_end_ = now + run->end - run->start;
+    counter_ = std::max(counter_ + 1, static_cast<std::uint64_t>(run->start + run->skew) * 1000);
     write(now, {run, Entry::State::running});
     history_.fence = counter_;
     return true;
   }
 
+  /// Raises the fencing counter to at least `fence`, as a renewal does.
+  void raise(std::uint64_t fence) { counter_ = std::max(counter_, fence); }
+  std::uint64_t counter() const { return counter_; }
+
   /// Records the result of `run`.
-  void release(const RunPointer& run) {
-    expire(run->end);
-    write(run->end, {run, Entry::State::ended});
+  void release(const RunPointer& run, At at = {}) {
+    finish(at.value_or(run->end), {run, Entry::State::ended});
   }
 
   /// Releases the lock that `run` has just acquired, because the other servers have refused it.
-  void cancel(const RunPointer& run) {
-    holder_ = nullptr;
-    write(run->start, {run, Entry::State::cancelled});
+  void cancel(const RunPointer& run, At at = {}) {
+    finish(at.value_or(run->start), {run, Entry::State::cancelled});
   }
 
   /// Cancels the starts of the occurrence `id`, which must have some, as --forget does.
@@ -125,7 +131,7 @@ class StoredJob {
   /// What a listing reads, except for the last failure that the history has trimmed.
   job::JobCopy read(std::int64_t now) const {
     job::JobCopy copy = empty_copy();
-    copy.locks[0] = key_with(holder_ && now < holder_->end ? holder_->token() : "");
+    copy.locks[0] = key_with(holder_ && now < lease_end_ ? holder_->token() : "");
     copy.locks[0].fence = counter_;
     if (now < pause_end())
       copy.pause = {{.host = "host", .since = from_unix(last_pause().begin)}, pause_left(now)};
@@ -149,6 +155,8 @@ class StoredJob {
     enum class State { running, ended, cancelled };
     RunPointer run;
     State state = State::running;
+    /// In the history: the field AT.
+    std::int64_t at = 0;
     mutable std::optional<core::Start> cached = {};
 
     bool has_ended() const { return state == State::ended; }
@@ -195,7 +203,7 @@ class StoredJob {
 
   /// Deletes the keys that have expired.
   void expire(std::int64_t now) {
-    if (holder_ && now >= holder_->end) holder_ = nullptr;
+    if (holder_ && now >= lease_end_) holder_ = nullptr;
     if (!has_history(now)) history_ = {.created = now};
   }
 
@@ -255,12 +263,24 @@ class StoredJob {
     return *line;
   }
 
-  void write(std::int64_t now, const Entry& entry) {
+  void finish(std::int64_t now, const Entry& entry) {
+    expire(now);
+    if (holder_ == entry.run) holder_ = nullptr;
+    write(now, entry);
+  }
+
+  void write(std::int64_t now, Entry entry) {
     const auto is_same_run = [&entry](const Entry& other) { return other.run == entry.run; };
-    history_.expiry = now + kHistorySeconds;
-    if (entry.is_success()) history_.success = now;
     std::list<Entry>& entries = history_.entries;
-    if (entry.state != Entry::State::running) std::erase_if(entries, is_same_run);
+    entry.at = now;
+    if (const auto old = std::ranges::find_if(entries, is_same_run); old != entries.end()) {
+      const std::int64_t took = entry.has_ended() ? entry.run->end - entry.run->start : 0;
+      entry.at = std::min(old->at + took, now);
+      entries.erase(old);
+    }
+
+    history_.expiry = now + kHistorySeconds;
+    if (entry.is_success()) history_.success = std::max(history_.success, At(entry.at));
     if (entry.state != Entry::State::cancelled) entries.push_front(entry);
     if (entries.size() > store::kMaxHistoryEntries) entries.pop_back();
 
@@ -279,16 +299,19 @@ class StoredJob {
   }
 
   store::History read_history(std::int64_t now) const {
+    const auto age = [now](std::int64_t at) {
+      return Duration::seconds(std::max<std::int64_t>(now - at, 0));
+    };
     store::History history{.fence = history_.fence,
-                           .age = Duration::seconds(now - history_.created),
+                           .age = age(history_.created),
                            .is_full = history_.entries.size() > store::kMaxHistoryEntries * 3 / 4};
-    if (history_.success) history.success_age = Duration::seconds(now - *history_.success);
+    if (history_.success) history.success_age = age(*history_.success);
     for (const Entry& entry : history_.entries) {
       const StoredRun& run = *entry.run;
       store::HistoryEntry& stored = history.runs.emplace_back();
       stored = {.id = run.id(),
                 .origin = {.host = "host", .since = from_unix(run.start + run.skew)},
-                .age = Duration::seconds(now - (entry.has_ended() ? run.end : run.start))};
+                .age = age(entry.at)};
       if (!entry.has_ended()) continue;
       stored.took = Duration::seconds(run.end - run.start);
       stored.state = run.result;
@@ -324,6 +347,7 @@ class StoredJob {
   }
 
   RunPointer holder_;
+  std::int64_t lease_end_ = 0;
   std::uint64_t counter_ = 0;
   /// By glob.
   std::map<std::string, Period> pauses_;
