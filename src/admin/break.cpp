@@ -140,23 +140,20 @@ int remove_locks(const config::Config& config, client::BatchClient& client, cons
   return code;
 }
 
-/// False for a value that is not a string or was truncated.
-bool is_comparable(const std::string& value) {
-  return !value.empty() && value.size() < store::kMaxHolderBytes;
+/// Whether the script can compare the value of `lock`: it is a string, and was not truncated.
+bool is_comparable(const job::Lock& lock) {
+  if (!lock.holder) return true;
+  return !lock.holder->holder.empty() && lock.holder->holder.size() < store::kMaxHolderBytes;
 }
 
 int break_if_confirmed(const config::Config& config, client::BatchClient& client,
                        const job::Job& job, Log& log) {
-  bool may_be_running = false;
-  for (const job::Lock& lock : job.locks) {
-    // The script must compare the value.
-    if (lock.holder && !is_comparable(lock.holder->holder)) {
-      log.error("the key does not hold a lock: inspect it, and delete it with redis-cli");
-      return config::kExitHeld;
-    }
-    may_be_running = may_be_running || lock.may_have_command();
+  if (!std::ranges::all_of(job.locks, is_comparable)) {
+    log.error("the key does not hold a lock: inspect it, and delete it with redis-cli");
+    return config::kExitHeld;
   }
 
+  const bool may_be_running = std::ranges::any_of(job.locks, &job::Lock::may_have_command);
   const char* const question = may_be_running
                                    ? "Break the lock? Its holder stops COMMAND at the next renewal."
                                    : "Break the lock? The next host to start runs the job again.";

@@ -10,7 +10,6 @@
 #include <vector>
 
 #include "base/duration.h"
-#include "base/printable.h"
 #include "base/text.h"
 #include "base/wall_time.h"
 #include "check/outage_tolerance.h"

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <list>
 #include <optional>
-#include <utility>
 
 #include "base/wall_time.h"
 #include "core/incident.h"

@@ -1,10 +1,10 @@
 #include "monitor/evaluation.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <chrono>
-#include <initializer_list>
 #include <utility>
 
 #include "base/duration.h"
@@ -27,13 +27,9 @@ constexpr int kExitCheckFailed = 1;
 constexpr Seconds kForgottenPause = std::chrono::days(7);
 
 /// Joins the parts that are not empty.
-std::string with_semicolons(std::initializer_list<std::string> parts) {
-  std::string text;
-  for (const std::string& part : parts) {
-    if (!text.empty() && !part.empty()) text += "; ";
-    text += part;
-  }
-  return text;
+std::string with_semicolons(std::vector<std::string> parts) {
+  std::erase(parts, "");
+  return fmt::format("{}", fmt::join(parts, "; "));
 }
 
 /// Why a success `within` this time was not found.
