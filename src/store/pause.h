@@ -28,9 +28,6 @@ struct GlobPause : Pause {
   std::string glob = {};
 };
 
-/// How many pauses by glob a job can have at once.
-inline constexpr int kMaxGlobPauses = 16;
-
 /// The command that stores `pause` in `key`, unless that holds something else, or a pause of the
 /// same glob that lasts as long. Other pauses are kept. `now` is used only if the server denies
 /// TIME, and a wrong value matters only while one of the pauses is infinite.
