@@ -10,3 +10,9 @@ template char decimal_point_impl<char>(locale_ref);
 template void vformat_to<char>(buffer<char>&, string_view, format_args, locale_ref);
 #endif
 }  // namespace fmt::detail
+
+// fmt/chrono.h needs this. The class is in fmt or in fmt::detail, depending on the version.
+namespace fmt {
+using namespace detail;
+template std::locale locale_ref::get<std::locale>() const;
+}  // namespace fmt

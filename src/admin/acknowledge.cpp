@@ -7,6 +7,7 @@
 #include "admin/actions.h"
 #include "admin/job_name.h"
 #include "admin/write_pipeline.h"
+#include "base/wall_time.h"
 #include "config/exit_code.h"
 #include "inspect/job_json.h"
 #include "inspect/job_text.h"
@@ -14,7 +15,6 @@
 #include "job/acknowledgment.h"
 #include "job/read_job.h"
 #include "os/clock.h"
-#include "report/format.h"
 
 namespace redlock::admin {
 namespace {
@@ -84,13 +84,12 @@ std::string acknowledgment_text(const job::Job& job, bool is_acknowledged) {
 
   const std::string last_run = inspect::last_run_text(job);
   return fmt::format("acknowledged the failures and missed times since {}{}",
-                     report::local_time(job.schedule->due),
-                     last_run.empty() ? "" : "; " + last_run);
+                     local_time(job.schedule->due), last_run.empty() ? "" : "; " + last_run);
 }
 
 JsonObject acknowledgment_json(const job::Job& job, bool is_acknowledged) {
   const auto json_of = [](const job::Run* run) { return run ? inspect::run_json(*run) : "null"; };
-  const std::string due = is_acknowledged ? report::utc_time(job.schedule->due) : "";
+  const std::string due = is_acknowledged ? utc_time(job.schedule->due) : "";
 
   return inspect::job_json(job.name, job.key)
       .flag("acknowledged", is_acknowledged)

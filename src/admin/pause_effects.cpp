@@ -1,5 +1,6 @@
 // Decides which side effects of --pause and --resume are reported, even with -q.
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <chrono>
@@ -11,7 +12,6 @@
 #include "base/printable.h"
 #include "base/wall_time.h"
 #include "inspect/schedule_text.h"
-#include "report/format.h"
 #include "report/holder_text.h"
 
 namespace redlock::admin {
@@ -92,7 +92,7 @@ void report_side_effects(const PauseChange& change, const std::vector<PauseTarge
     const std::string label = change.glob.empty() ? "" : printable(targets[i].name) + ": ";
     const std::string text = fmt::format(
         "{}{}; next run {}; to run it now, start its command line by hand, without --max-delay",
-        label, inspect::gap_text(*skipped), report::local_time(skipped->next));
+        label, inspect::gap_text(*skipped), local_time(skipped->next));
     const bool runs_soon = skipped->next <= change.origin.since + kRunsAgainSoon;
     log.write(runs_soon ? LogLevel::warning : LogLevel::error, text);
   }
@@ -104,7 +104,7 @@ std::string jobs_text(const std::vector<std::string>& names, std::size_t total) 
   for (std::size_t i = 0; i < std::min(names.size(), kMaxNames); ++i)
     shown.push_back(printable(names[i]));
   if (names.size() > kMaxNames) shown.emplace_back("...");
-  return fmt::format("{} of {} jobs ({})", names.size(), total, report::comma_separated(shown));
+  return fmt::format("{} of {} jobs ({})", names.size(), total, fmt::join(shown, ", "));
 }
 
 }  // namespace redlock::admin

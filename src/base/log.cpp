@@ -17,6 +17,7 @@
 #include "base/json.h"
 #include "base/secrets.h"
 #include "base/unicode.h"
+#include "base/wall_time.h"
 
 namespace redlock {
 namespace {
@@ -85,10 +86,7 @@ void Log::enable_json(const std::string& name, const std::string& occurrence) {
 /// Formats a log line as a JSON object. Halves `text` until the object fits kMaxLineBytes.
 std::string Log::format_json(LogLevel level, std::string_view text) const {
   static constexpr const char* kLevels[] = {"error", "warning", "info", "debug"};
-  char time[32] = "";
-  const std::time_t now = std::time(nullptr);
-  std::tm parts{};
-  if (::gmtime_r(&now, &parts) != nullptr) std::strftime(time, sizeof time, "%FT%TZ", &parts);
+  const std::string time = utc_time(from_unix(std::time(nullptr)));
 
   std::string json;
   do {

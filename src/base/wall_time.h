@@ -7,6 +7,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <string>
 
 #include "base/time.h"
 
@@ -56,5 +57,10 @@ constexpr Duration to_duration(Seconds span) {
 constexpr Duration to_duration(std::chrono::milliseconds span) {
   return Duration::milliseconds(span.count());
 }
+
+/// Formats `time` as `2026-12-17 03:30:01`, in the local time zone.
+std::string local_time(WallTime time);
+/// Formats `time` as `2026-12-17T02:30:01Z`; empty if it is out of range.
+std::string utc_time(WallTime time);
 
 }  // namespace redlock

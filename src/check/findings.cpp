@@ -459,7 +459,7 @@ std::string summary_of(const ServerFacts& facts) {
   // Show the run_id, because one host name can lead to different servers on different hosts.
   const std::string id = facts.info.field("run_id");
   if (!id.empty()) parts.push_back("run_id " + id.substr(0, 8));
-  return report::comma_separated(parts);
+  return fmt::to_string(fmt::join(parts, ", "));
 }
 
 }  // namespace redlock::check

@@ -1,6 +1,7 @@
 #include "check/permissions.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <string>
@@ -9,7 +10,6 @@
 #include "base/text.h"
 #include "check/server_changes.h"
 #include "redis/errors.h"
-#include "report/format.h"
 #include "store/keys.h"
 
 namespace redlock::check {
@@ -139,7 +139,7 @@ class PermissionChecks {
     if (disabled.empty()) return true;
     add(Severity::bad, "locks",
         fmt::format("the server does not support {}; correct its rename-command settings",
-                    report::comma_separated(disabled)));
+                    fmt::join(disabled, ", ")));
     return false;
   }
 
@@ -197,7 +197,7 @@ class PermissionChecks {
 
       if (!unsupported.empty()) {
         add(Severity::warning, "rights",
-            fmt::format("the server does not support {}: {}", report::comma_separated(unsupported),
+            fmt::format("the server does not support {}: {}", fmt::join(unsupported, ", "),
                         permission.effect));
       } else if (!missing.empty()) {
         effects += fmt::format("without{}: {}\n", missing, permission.effect);

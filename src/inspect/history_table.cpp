@@ -7,10 +7,10 @@
 
 #include "base/duration.h"
 #include "base/printable.h"
+#include "base/wall_time.h"
 #include "inspect/job_text.h"
 #include "inspect/output.h"
 #include "inspect/schedule_text.h"
-#include "report/format.h"
 #include "report/holder_text.h"
 #include "report/occurrence_text.h"
 #include "store/history.h"
@@ -23,12 +23,12 @@ using Row = std::vector<std::string>;
 Row cells_of(const job::Run& run) {
   std::string took = run.took ? format_duration(*run.took) : "-";
   if (run.is_running()) took = format_duration(run.age);
-  return {report::local_time(run.started), run.origin.host.empty() ? "-" : run.origin.host, took,
+  return {local_time(run.started), run.origin.host.empty() ? "-" : run.origin.host, took,
           report::printable_occurrence(run.occurrence), result_text(run)};
 }
 
 Row cells_of(const store::Notice& notice) {
-  return {report::local_time(notice.time), printable(notice.host), "-",
+  return {local_time(notice.time), printable(notice.host), "-",
           report::printable_occurrence(notice.subject), "skipped: " + skip_reason_text(notice)};
 }
 

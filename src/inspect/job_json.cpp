@@ -8,7 +8,6 @@
 #include "inspect/schedule_text.h"
 #include "job/job_state.h"
 #include "job/missed_times.h"
-#include "report/format.h"
 #include "report/holder_text.h"
 
 namespace redlock::inspect {
@@ -20,7 +19,7 @@ void add_holder(JsonObject& object, const job::Job& job, const store::LockStatus
     JsonObject members;
     members.text("host", holder->host)
         .number("pid", holder->pid)
-        .text("since", report::utc_time(holder->since))
+        .text("since", utc_time(holder->since))
         .flag("over", holder->finished);
     if (!holder->user.empty()) members.text("user", holder->user).text("note", holder->note);
     who = members.done();
@@ -52,7 +51,7 @@ JsonObject lock_json_with_servers(const job::Job& job, const job::Lock& lock) {
 
 std::string notice_json(const store::Notice& notice) {
   return JsonObject()
-      .text("time", report::utc_time(notice.time))
+      .text("time", utc_time(notice.time))
       .text("host", notice.host)
       .text("occurrence", notice.subject)
       .text("reason", store::name_of(notice.kind))
@@ -61,7 +60,7 @@ std::string notice_json(const store::Notice& notice) {
 }
 
 std::string time_json(std::optional<WallTime> time) {
-  return time ? json_string(report::utc_time(*time)) : "null";
+  return time ? json_string(utc_time(*time)) : "null";
 }
 
 std::string gap_json(const job::MissedTimes& gap) {
@@ -120,7 +119,7 @@ std::string run_json(const job::Run& run) {
   };
 
   JsonObject object;
-  object.text("started", report::utc_time(run.started));
+  object.text("started", utc_time(run.started));
   if (run.origin.host.empty()) {
     object.json("host", "null").json("pid", "null");
   } else {

@@ -1,6 +1,7 @@
 #include "inspect/job_text.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <cstring>
@@ -8,8 +9,8 @@
 #include "base/assert.h"
 #include "base/duration.h"
 #include "base/printable.h"
+#include "base/wall_time.h"
 #include "os/signals.h"
-#include "report/format.h"
 #include "report/holder_text.h"
 #include "report/occurrence_text.h"
 #include "report/table.h"
@@ -50,10 +51,10 @@ std::string detail_line(const std::string& text) {
 std::string details_text(const job::Job& job, const store::LockStatus& status) {
   std::vector<std::string> facts;
   if (const auto holder = holder_of(job, status); holder && !holder->finished)
-    facts.push_back("since " + report::local_time(holder->since));
+    facts.push_back("since " + local_time(holder->since));
   if (status.fence > 0) facts.push_back(fmt::format("fencing token {}", status.fence));
   if (status.waiting != 0) facts.push_back(waiters_text(status.waiting));
-  return report::comma_separated(facts);
+  return fmt::to_string(fmt::join(facts, ", "));
 }
 
 std::string servers_text(const job::Job& job, const job::Lock& lock) {
@@ -96,7 +97,7 @@ std::string attempt_text(const job::OccurrenceStatus& occurrence) {
 std::string run_text(const job::Run& run) {
   const std::string where = run.origin.host.empty() ? "" : " on " + run.origin.host;
   const std::string took = run.took ? " for " + format_duration(*run.took) : "";
-  return fmt::format("{}{}{}: {}", report::local_time(run.started), where, took, result_text(run));
+  return fmt::format("{}{}{}: {}", local_time(run.started), where, took, result_text(run));
 }
 
 }  // namespace
@@ -144,7 +145,7 @@ std::string partial_pause_text(const job::PauseSpread& spread) {
   return fmt::format(
       "a pause is stored on {} but not on {}; repeat --resume or --pause when all servers are "
       "available",
-      report::comma_separated(spread.with), report::comma_separated(spread.without));
+      fmt::join(spread.with, ", "), fmt::join(spread.without, ", "));
 }
 
 std::string result_text(const job::Run& run) {
@@ -202,7 +203,7 @@ std::string skip_reason_text(const store::Notice& notice) {
     case store::Notice::Kind::held:
       if (!run) return "lock held by another client";
       return fmt::format("lock {} by {} (pid {}) since {}", run->finished ? "retained" : "held",
-                         host, run->pid, report::local_time(run->since));
+                         host, run->pid, local_time(run->since));
     case store::Notice::Kind::other_schedule:
       return fmt::format("started under a different schedule, '{}'", printable(notice.detail));
     case store::Notice::Kind::wrong_clock:

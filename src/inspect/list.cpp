@@ -3,12 +3,12 @@
 
 #include "base/duration.h"
 #include "base/printable.h"
+#include "base/wall_time.h"
 #include "inspect/actions.h"
 #include "inspect/job_json.h"
 #include "inspect/job_text.h"
 #include "inspect/output.h"
 #include "job/find_jobs.h"
-#include "report/format.h"
 #include "report/occurrence_text.h"
 
 namespace redlock::inspect {
@@ -29,7 +29,7 @@ void add_lock_rows(SparseTable& table, const job::Job& job) {
     const std::string left = ends_in_cell(status->remaining);
     if (const auto holder = store::parse_holder(status->holder)) {
       const std::string pid = holder->finished ? "done" : std::to_string(holder->pid);
-      table.add({printable(job.name), holder->host, pid, report::local_time(holder->since), left,
+      table.add({printable(job.name), holder->host, pid, local_time(holder->since), left,
                  servers(lock.agreeing), report::printable_occurrence(lock.occurrence),
                  holder->user, holder->note});
     } else {
@@ -41,7 +41,7 @@ void add_lock_rows(SparseTable& table, const job::Job& job) {
 
   if (!job.pause) return;
   const store::Holder& origin = job.pause->origin;
-  table.add({printable(job.name), origin.host, "paused", report::local_time(origin.since),
+  table.add({printable(job.name), origin.host, "paused", local_time(origin.since),
              ends_in_cell(job.pause->remaining), servers(job.pause_spread.with.size()), "",
              origin.user, origin.note});
 }

@@ -8,7 +8,6 @@
 #include "base/printable.h"
 #include "base/wall_time.h"
 #include "job/job_state.h"
-#include "report/format.h"
 #include "schedule/canonical_text.h"
 
 namespace redlock::inspect {
@@ -23,7 +22,7 @@ std::string next_run_text(const job::Job& job) {
   const job::Schedule& schedule = *job.schedule;
   if (!schedule.next)
     return schedule.problem.empty() ? "" : "; next run unknown: " + schedule.problem;
-  return fmt::format("; next run {}, in {}", report::local_time(*schedule.next),
+  return fmt::format("; next run {}, in {}", local_time(*schedule.next),
                      format_duration(to_duration(*schedule.next - job.now)));
 }
 
@@ -31,11 +30,11 @@ std::string next_run_text(const job::Job& job) {
 
 std::string gap_text(const job::MissedTimes& gap) {
   const char* const what = gap.is_paused ? "skipped by a pause: " : "missed ";
-  if (gap.count == 1) return what + report::local_time(gap.first);
+  if (gap.count == 1) return what + local_time(gap.first);
 
   const char* const at_least = gap.count == job::kMaxMissedCount ? "at least " : "";
   return fmt::format("{}{}{} times, from {} to {}", what, at_least, gap.count,
-                     report::local_time(gap.first), report::local_time(gap.last));
+                     local_time(gap.first), local_time(gap.last));
 }
 
 std::string overdue_text(const job::Job& job) {
@@ -68,7 +67,7 @@ std::vector<std::string> schedule_lines(const job::Job& job, std::size_t max_gap
 
   const job::Answer overdue = job::is_overdue(job, job::kDefaultTolerance);
   if (overdue == job::Answer::yes)
-    lines.push_back(overdue_text(job) + "; due " + report::local_time(schedule.due));
+    lines.push_back(overdue_text(job) + "; due " + local_time(schedule.due));
   if (overdue == job::Answer::unknown) lines.push_back("due time unknown: " + undecided_text(job));
 
   std::vector<job::MissedTimes> gaps = job::missed_times(job, job::kDefaultTolerance);

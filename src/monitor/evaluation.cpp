@@ -15,7 +15,6 @@
 #include "inspect/output.h"
 #include "inspect/schedule_text.h"
 #include "job/job_state.h"
-#include "report/format.h"
 #include "report/holder_text.h"
 #include "store/history.h"
 
@@ -142,7 +141,7 @@ void Evaluation::add_overdue(const job::Job& job) {
 
   const bool is_exact = job.schedule->due == job.schedule->latest_due;
   const std::string due =
-      (is_exact ? "due " : "due no earlier than ") + report::local_time(job.schedule->due);
+      (is_exact ? "due " : "due no earlier than ") + local_time(job.schedule->due);
   const std::string pause = job.pause ? report::pause_text(*job.pause) : "";
   if (overdue == job::Answer::no) {
     return add_line(job, 0,
@@ -180,10 +179,9 @@ void Evaluation::add_reminders(const job::Job& job) {
   const std::string label = config_.lock.name.get().empty() ? printable(job.name) + ": " : "";
   const std::optional<store::Pause>& pause = job.pause;
   if (pause && pause->remaining.is_infinite() && pause->origin.since <= job.now - kForgottenPause) {
-    alerts_.push_back(
-        {fmt::format("{}still paused since {}, and possibly forgotten: {}", label,
-                     report::local_time(pause->origin.since), report::pause_text(*pause)),
-         "pause", job.key, pause->origin.since});
+    alerts_.push_back({fmt::format("{}still paused since {}, and possibly forgotten: {}", label,
+                                   local_time(pause->origin.since), report::pause_text(*pause)),
+                       "pause", job.key, pause->origin.since});
   }
 
   // Alerts about a second schedule only while it is in use, that is, until it misses a time.

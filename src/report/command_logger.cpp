@@ -9,7 +9,6 @@
 #include "base/printable.h"
 #include "os/signals.h"
 #include "report/command_text.h"
-#include "report/format.h"
 
 namespace redlock::report {
 

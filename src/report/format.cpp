@@ -1,9 +1,6 @@
 #include "report/format.h"
 
-#include <ctime>
-
 #include "base/assert.h"
-#include "base/wall_time.h"
 
 namespace redlock::report {
 
@@ -50,37 +47,6 @@ const char* name_of(core::ReplyCode reply_code) {
       return "unknown";
   }
   RR_UNREACHABLE();
-}
-
-std::string local_time(WallTime time) {
-  const std::time_t seconds = to_unix(time);
-  std::tm parts{};
-  char text[32];
-  if (::localtime_r(&seconds, &parts) == nullptr ||
-      std::strftime(text, sizeof text, "%F %T", &parts) == 0) {
-    return "an unknown time";
-  }
-  return text;
-}
-
-std::string utc_time(WallTime time) {
-  const std::time_t seconds = to_unix(time);
-  std::tm parts{};
-  char text[32];
-  if (::gmtime_r(&seconds, &parts) == nullptr ||
-      std::strftime(text, sizeof text, "%FT%TZ", &parts) == 0) {
-    return "";
-  }
-  return text;
-}
-
-std::string comma_separated(const std::vector<std::string>& parts) {
-  std::string text;
-  for (const std::string& part : parts) {
-    if (!text.empty()) text += ", ";
-    text += part;
-  }
-  return text;
 }
 
 std::string strip_trailing_period(std::string text) {

@@ -11,7 +11,6 @@
 #include "base/printable.h"
 #include "base/wall_time.h"
 #include "os/clock.h"
-#include "report/format.h"
 
 namespace redlock::report {
 namespace {

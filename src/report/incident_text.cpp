@@ -6,9 +6,9 @@
 
 #include "base/duration.h"
 #include "base/printable.h"
+#include "base/wall_time.h"
 #include "os/clock.h"
 #include "os/identity.h"
-#include "report/format.h"
 #include "report/holder_text.h"
 #include "report/occurrence_text.h"
 #include "store/start_details.h"

@@ -10,7 +10,6 @@
 #include "base/duration.h"
 #include "os/clock.h"
 #include "report/command_text.h"
-#include "report/format.h"
 #include "report/occurrence_text.h"
 
 namespace redlock::report {

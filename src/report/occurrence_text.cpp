@@ -8,7 +8,6 @@
 #include "base/printable.h"
 #include "base/wall_time.h"
 #include "os/signals.h"
-#include "report/format.h"
 #include "store/start_details.h"
 #include "store/token.h"
 

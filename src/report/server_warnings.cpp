@@ -93,7 +93,7 @@ std::string ServerWarnings::uptime_warning() const {
   return fmt::format(
       "INFO is denied by {}: --min-uptime and duplicate server detection are disabled there; add "
       "+info to the ACL",
-      comma_separated(hidden));
+      fmt::join(hidden, ", "));
 }
 
 std::vector<std::string> ServerWarnings::due(TimePoint now, bool last) {
