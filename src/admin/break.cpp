@@ -12,7 +12,7 @@
 #include "inspect/output.h"
 #include "job/read_job.h"
 #include "os/identity.h"
-#include "report/holder_text.h"
+#include "render/holder_text.h"
 #include "store/keys.h"
 #include "store/scripts.h"
 
@@ -180,7 +180,7 @@ int break_lock(const config::Config& config, client::BatchClient& client, Log& l
 
   // Only reports a pause, which may keep other hosts from starting until the holder has stopped.
   if (job.pause)
-    report_remaining("--break does not end the pause: " + report::pause_text(*job.pause));
+    report_remaining("--break does not end the pause: " + render::pause_text(*job.pause));
   // Read the job again, now with its occurrences: they may be the only sign that it has ever run.
   if (!job.pause && !has_ever_run(job)) report_unknown_name(job::read_job(config, client), log);
   // Breaking a lock can stop a job, so it never extends to slots that the user has not specified.

@@ -11,7 +11,7 @@
 #include "inspect/job_text.h"
 #include "inspect/output.h"
 #include "job/read_job.h"
-#include "report/holder_text.h"
+#include "render/holder_text.h"
 #include "store/keys.h"
 #include "store/pause.h"
 
@@ -160,7 +160,7 @@ int forget_job(const config::Config& config, client::BatchClient& client, Log& l
   if (forgotten && !runs.empty() && runs.front().state == store::RunState::broken)
     log.warning("if the run whose lock was broken is still active, the job reappears when it ends");
   if (forgotten && job.pause && !is_own_pause(*job.pause))
-    log.error("this ends an earlier pause: " + report::pause_text(*job.pause));
+    log.error("this ends an earlier pause: " + render::pause_text(*job.pause));
   if (code == 0 && !forgotten) report_unknown_name(job, log);
 
   if (config.output.json) {

@@ -15,7 +15,7 @@
 #include "inspect/job_text.h"
 #include "inspect/output.h"
 #include "job/read_job.h"
-#include "report/occurrence_text.h"
+#include "render/occurrence_text.h"
 #include "store/keys.h"
 #include "store/occurrences.h"
 
@@ -143,7 +143,7 @@ class CancelUpdate : public WritePipeline {
 std::string unknown_occurrence_text(const config::OccurrenceConfig& occurrence,
                                     const ForgetTarget& stored) {
   std::string text = fmt::format("nothing to forget: no attempt of {} is recorded",
-                                 report::occurrence_name(occurrence.id));
+                                 render::occurrence_name(occurrence.id));
   if (stored.is_archive_denied) text += " outside the archives, which the ACL denies";
   text += occurrence.details.schedule.empty() ? "; check NAME and the ID"
                                               : "; check NAME, the schedule and the time zone";
@@ -151,7 +151,7 @@ std::string unknown_occurrence_text(const config::OccurrenceConfig& occurrence,
   for (const job::Run& run : stored.job.history.runs) {
     if (run.occurrence.empty()) continue;
     return fmt::format("{} (the job last ran for '{}')", text,
-                       report::printable_occurrence(run.occurrence));
+                       render::printable_occurrence(run.occurrence));
   }
   return text;
 }
@@ -169,7 +169,7 @@ int check_cancellable(const config::Config& config, const ForgetTarget& stored, 
     return kExitUnknownOccurrence;
   }
   if (stored.may_be_running()) {
-    log.error(report::occurrence_name(config.lock.occurrence.id) +
+    log.error(render::occurrence_name(config.lock.occurrence.id) +
               " holds the lock, so nothing was changed; retry when it has ended");
     return config::kExitHeld;
   }
@@ -194,7 +194,7 @@ void warn_about_broken_start(const ForgetTarget& stored, Log& log) {
   log.warning(fmt::format(
       "the run whose lock was broken, started {}, may still be active; make sure that it has ended "
       "before the occurrence runs again",
-      report::origin_text(*broken)));
+      render::origin_text(*broken)));
 }
 
 int cancel_on_servers(const config::Config& config, client::BatchClient& client,
@@ -210,7 +210,7 @@ int cancel_on_servers(const config::Config& config, client::BatchClient& client,
 
 int forget_occurrence(const config::Config& config, client::BatchClient& client, Log& log) {
   ForgetTarget stored = read_stored_occurrence(config, client);
-  const std::string name = report::occurrence_name(config.lock.occurrence.id);
+  const std::string name = render::occurrence_name(config.lock.occurrence.id);
   if (!config.output.json) {
     inspect::print(inspect::status_text(stored.job));
     if (stored.job.occurrence && !stored.starts.empty())

@@ -12,7 +12,7 @@
 #include "base/printable.h"
 #include "base/wall_time.h"
 #include "inspect/schedule_text.h"
-#include "report/holder_text.h"
+#include "render/holder_text.h"
 
 namespace redlock::admin {
 namespace {
@@ -70,7 +70,7 @@ void report_earlier_pauses(const PauseChange& change, const std::vector<PauseTar
     std::string text = fmt::format("this {} an earlier pause", affected.effect.verb);
     if (!pause.glob.empty()) text += fmt::format(", set with '{}'", printable(pause.glob));
     if (!change.glob.empty()) text += ", for " + jobs_text(affected.names, targets.size());
-    log.write(affected.effect.level, text + ": " + report::pause_text(pause));
+    log.write(affected.effect.level, text + ": " + render::pause_text(pause));
   }
 }
 

@@ -5,7 +5,7 @@
 #include "base/printable.h"
 #include "inspect/job_json.h"
 #include "inspect/output.h"
-#include "report/holder_text.h"
+#include "render/holder_text.h"
 
 namespace redlock::admin {
 
@@ -17,11 +17,11 @@ bool has_taken_effect(const PauseChange& change, const PauseResult& result) {
 std::string pause_result_text(const PauseChange& change, const PauseResult& result) {
   if (!result.is_confirmed) return "not confirmed";
   if (!result.pause) return result.is_changed ? "resumed" : "not paused";
-  if (has_taken_effect(change, result)) return report::pause_text(change);
+  if (has_taken_effect(change, result)) return render::pause_text(change);
 
   const std::string& glob = result.pause->glob;
   const std::string how = glob.empty() ? "by name" : fmt::format("with '{}'", printable(glob));
-  return fmt::format("the pause set {} remains: {}", how, report::pause_text(*result.pause));
+  return fmt::format("the pause set {} remains: {}", how, render::pause_text(*result.pause));
 }
 
 std::string pause_result_json(const PauseChange& change, const PauseTarget& target,
@@ -29,7 +29,7 @@ std::string pause_result_json(const PauseChange& change, const PauseTarget& targ
   JsonObject object = inspect::job_json(target.name, target.key);
   object.flag(change.resumes ? "resumed" : "changed", has_taken_effect(change, result));
   if (const std::optional<store::GlobPause>& pause = result.pause) {
-    object.json("pause", report::pause_json(*pause))
+    object.json("pause", render::pause_json(*pause))
         .json("pause_glob", inspect::text_or_null(pause->glob));
   }
   if (!result.is_confirmed) object.flag("incomplete", true);

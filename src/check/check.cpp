@@ -22,8 +22,7 @@
 #include "os/clock.h"
 #include "redis/errors.h"
 #include "redis/sentinel.h"
-#include "report/format.h"
-#include "report/server_warnings.h"
+#include "render/format.h"
 
 namespace redlock::check {
 namespace {
@@ -104,7 +103,7 @@ ServerFindings evaluate_master(const config::Config& config, const MasterCheck& 
   if (node.failure) {
     std::string text = node.failure->reason;
     if (has_quorum && config.servers.urls.size() > 1)
-      text = report::strip_trailing_period(text) + "; the other servers still form a quorum";
+      text = render::strip_trailing_period(text) + "; the other servers still form a quorum";
     // A connection needs SELECT, so the other permissions could not be tested.
     if (node.failure->cause == redis::Failure::Cause::denied_by_acl &&
         text.find("'select'") != std::string::npos)
@@ -171,7 +170,7 @@ std::vector<Finding> evaluate_sentinel(const config::Config& config, const Senti
 std::vector<Finding> evaluate_list(const config::Config& config,
                                    const std::list<MasterCheck>& masters) {
   std::vector<Finding> findings;
-  const std::string advice = report::server_count_warning(config.servers.urls.size());
+  const std::string advice = render::server_count_warning(config.servers.urls.size());
   if (!advice.empty()) findings.push_back({Severity::warning, "servers", advice});
 
   std::map<std::string, const MasterCheck*> known;

@@ -13,7 +13,7 @@
 #include "base/secrets.h"
 #include "check/check.h"
 #include "inspect/output.h"
-#include "report/table.h"
+#include "render/table.h"
 
 namespace redlock::check {
 namespace {
@@ -21,14 +21,14 @@ namespace {
 constexpr std::array kGrades = {"OK", "WARN", "FAIL"};
 
 std::string text_of(const std::vector<Finding>& findings) {
-  const bool coloured = report::use_colours();
+  const bool coloured = render::use_colours();
   std::string text;
   for (const Finding& finding : findings) {
     const char* const grade = kGrades[static_cast<std::size_t>(finding.severity)];
     const std::string first = fmt::format("  {:<4}  {:<11}  ", grade, finding.category);
-    std::string lines = report::wrap(first, mask_secrets(finding.text));
+    std::string lines = render::wrap(first, mask_secrets(finding.text));
     lines.replace(2, std::string_view(grade).size(),
-                  report::colourize(grade, finding.severity, coloured));
+                  render::colourize(grade, finding.severity, coloured));
     text += lines;
   }
   return text;

@@ -16,7 +16,7 @@
 #include "check/permissions.h"
 #include "check/server_changes.h"
 #include "redis/errors.h"
-#include "report/format.h"
+#include "render/format.h"
 #include "store/lease_scripts.h"
 
 namespace redlock::check {
@@ -323,7 +323,7 @@ class ServerChecks {
     for (const auto& [replica, reason] : facts_.unchecked_replicas) {
       add(Severity::warning, kIncomplete,
           fmt::format("replica {}: {}; check its clock and permissions manually", replica,
-                      report::strip_trailing_period(reason)));
+                      render::strip_trailing_period(reason)));
     }
 
     for (const auto& [replica, failure] : facts_.unusable_replicas) {
@@ -333,7 +333,7 @@ class ServerChecks {
                                      : "make it reachable from this host";
       add(Severity::warning, "replica",
           fmt::format("{}: {}; a failover to it would stop running jobs; {}", replica,
-                      report::strip_trailing_period(failure.reason), remedy));
+                      render::strip_trailing_period(failure.reason), remedy));
     }
   }
 

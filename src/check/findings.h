@@ -13,11 +13,11 @@
 #include "redis/server_info.h"
 #include "redis/tls.h"
 #include "redis/url.h"
-#include "report/table.h"
+#include "render/table.h"
 
 namespace redlock::check {
 
-using report::Severity;
+using render::Severity;
 
 /// What a server can deny: the keys of the scratch lock or of --remind, or the key of an arbitrary
 /// other lock.

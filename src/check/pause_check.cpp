@@ -9,7 +9,7 @@
 #include "check/check.h"
 #include "inspect/job_text.h"
 #include "job/scan_keys.h"
-#include "report/format.h"
+#include "render/format.h"
 #include "store/keys.h"
 #include "store/lock_status.h"
 
@@ -51,10 +51,10 @@ std::vector<Finding> check_pauses(const config::Config& config, client::BatchCli
   const auto report_failure = [&findings](const std::string& server,
                                           const std::optional<redis::Failure>& error) {
     if (!error) return;
-    findings.push_back({report::Severity::warning, kIncomplete,
+    findings.push_back({render::Severity::warning, kIncomplete,
                         fmt::format("{}: the search for leftover pauses did not finish: {}; use "
                                     "--status for each job",
-                                    server, report::strip_trailing_period(error->reason))});
+                                    server, render::strip_trailing_period(error->reason))});
   };
 
   job::Progress progress(log);
@@ -89,7 +89,7 @@ std::vector<Finding> check_pauses(const config::Config& config, client::BatchCli
 
   for (const auto& [name, spread] : jobs) {
     if (!spread.is_partial()) continue;
-    findings.push_back({report::Severity::warning, "pause",
+    findings.push_back({render::Severity::warning, "pause",
                         printable(name) + ": " + inspect::partial_pause_text(spread)});
   }
   return findings;

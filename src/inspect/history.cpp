@@ -12,7 +12,7 @@
 #include "inspect/schedule_text.h"
 #include "job/find_jobs.h"
 #include "os/terminal.h"
-#include "report/table.h"
+#include "render/table.h"
 
 namespace redlock::inspect {
 namespace {
@@ -45,7 +45,7 @@ class HistoryPrinter {
 
   void finish() const {
     if (config_.output.json && is_listing_) array_.finish();
-    print(overview_.text(os::terminal_columns(STDOUT_FILENO), report::use_colours()));
+    print(overview_.text(os::terminal_columns(STDOUT_FILENO), render::use_colours()));
   }
 
   bool has_runs() const { return has_runs_; }

@@ -14,7 +14,7 @@
 #include "os/clock.h"
 #include "redis/errors.h"
 #include "redis/server_config.h"
-#include "report/replace_file.h"
+#include "render/replace_file.h"
 
 namespace redlock::inspect {
 namespace {
@@ -27,7 +27,7 @@ constexpr std::string_view kDueMetric = "redlock_history_due_timestamp_seconds";
 constexpr std::string_view kPausedMetric = "redlock_history_paused";
 constexpr std::string_view kServerMetric = "redlock_history_server_up";
 
-constexpr report::Metric kMetrics[] = {
+constexpr render::Metric kMetrics[] = {
     {kExportMetric, "gauge", "Time of the last complete export; 0: none yet."},
     {kSuccessMetric, "gauge", "End of the last success on any host; 0: none yet."},
     {kDurationMetric, "gauge", "Time that the last success on any host took."},
@@ -80,7 +80,7 @@ bool is_server_working(const redis::Failure& failure) {
 HistoryMetrics::HistoryMetrics(const config::Config& config) : config_(config) {
   const std::string& name = config.lock.name.get();
   const std::string& glob = name.empty() ? config.inspect.glob : name;
-  if (glob != "*") glob_label_ = report::metric_label("glob", glob);
+  if (glob != "*") glob_label_ = render::metric_label("glob", glob);
 }
 
 bool HistoryMetrics::add(const job::Job& job) {
@@ -96,7 +96,7 @@ void HistoryMetrics::add_problems(job::Problems& problems) const {
 }
 
 void HistoryMetrics::add_job(const job::Job& job) {
-  const std::string label = report::metric_label("name", job.name);
+  const std::string label = render::metric_label("name", job.name);
   if (job.last_success() || is_success_expected(job))
     add_series(kSuccessMetric, label, to_unix(job.last_success().value_or(kEpoch)));
   if (const job::Run* const success = job.last_successful_run(); success && success->took)
@@ -113,8 +113,8 @@ int HistoryMetrics::write(const job::ListingResult& listing, Log& log) {
   add_servers(listing.problems);
 
   const WallTime now = os::wall_now();
-  const std::optional<Error> error = report::replace_file(
-      config_.inspect.metrics_file, report::WriteMode::shared,
+  const std::optional<Error> error = render::replace_file(
+      config_.inspect.metrics_file, render::WriteMode::shared,
       [&](const std::string& before) { return text(before, now, listing.is_complete); });
   if (error) log.error(error->message);
   return error ? config::kExitOsError : 0;
@@ -126,7 +126,7 @@ void HistoryMetrics::add_servers(const job::Problems& problems) {
     const bool is_up = std::ranges::all_of(problems, [i](const job::Problem& problem) {
       return problem.server_index != i || is_server_working(problem.failure);
     });
-    const std::string label = report::metric_label("server", servers.urls[i].address());
+    const std::string label = render::metric_label("server", servers.urls[i].address());
     add_series(kServerMetric, label, is_up ? 1 : 0);
   }
 }
@@ -138,7 +138,7 @@ void HistoryMetrics::add_series(std::string_view metric, std::string labels, Num
 }
 
 std::string HistoryMetrics::text(std::string_view before, WallTime now, bool is_complete) const {
-  report::MetricsFile file(kMetrics, before);
+  render::MetricsFile file(kMetrics, before);
   const std::string export_time =
       std::string(kExportMetric) + (glob_label_.empty() ? "" : '{' + glob_label_ + '}');
   const bool keeps_jobs = !is_complete && file.series().contains(export_time);

@@ -10,7 +10,7 @@
 #include "job/find_jobs.h"
 #include "job/job.h"
 #include "job/problem.h"
-#include "report/metrics_file.h"
+#include "render/metrics_file.h"
 
 namespace redlock::inspect {
 
@@ -47,7 +47,7 @@ class HistoryMetrics {
   const config::Config& config_;
   /// The label `glob="..."` that is added to each series; empty if all jobs are exported.
   std::string glob_label_;
-  report::MetricsFile::Series series_;
+  render::MetricsFile::Series series_;
   /// The unreadable records of the first job whose schedule is unknown.
   job::Problems record_problems_;
 };

@@ -11,7 +11,7 @@
 #include "base/printable.h"
 #include "base/unicode.h"
 #include "base/wall_time.h"
-#include "report/table.h"
+#include "render/table.h"
 
 namespace redlock::inspect {
 namespace {
@@ -32,11 +32,11 @@ std::string rough_duration(Duration duration) {
   return fmt::format("{}s", seconds);
 }
 
-std::optional<report::Severity> severity_of(job::JobState state) {
+std::optional<render::Severity> severity_of(job::JobState state) {
   if (state == job::JobState::missed || state == job::JobState::failed)
-    return report::Severity::bad;
+    return render::Severity::bad;
   if (state == job::JobState::ok || state == job::JobState::running) return std::nullopt;
-  return report::Severity::warning;
+  return render::Severity::warning;
 }
 
 /// Cuts the domain and then the start of `host` to fit `width`; generated names differ at the end.
@@ -96,12 +96,12 @@ std::string Overview::text(std::optional<std::size_t> columns, bool is_coloured)
 
   std::string text;
   for (const Row& row : rows_) {
-    const std::optional<report::Severity> severity = severity_of(row.state);
+    const std::optional<render::Severity> severity = severity_of(row.state);
     for (std::size_t i = 0; i < kHost; ++i) {
       const std::string& cell = row.cells[i];
       const std::size_t width = display_width(cell);
       const bool shows_severity = i == kState && severity;
-      text += shows_severity ? report::colourize(cell, *severity, is_coloured) : cell;
+      text += shows_severity ? render::colourize(cell, *severity, is_coloured) : cell;
 
       if (width > widths.at(i)) {
         text += '\n';

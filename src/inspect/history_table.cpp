@@ -11,8 +11,8 @@
 #include "inspect/job_text.h"
 #include "inspect/output.h"
 #include "inspect/schedule_text.h"
-#include "report/holder_text.h"
-#include "report/occurrence_text.h"
+#include "render/holder_text.h"
+#include "render/occurrence_text.h"
 #include "store/history.h"
 
 namespace redlock::inspect {
@@ -24,12 +24,12 @@ Row cells_of(const job::Run& run) {
   std::string took = run.took ? format_duration(*run.took) : "-";
   if (run.is_running()) took = format_duration(run.age);
   return {local_time(run.started), run.origin.host.empty() ? "-" : run.origin.host, took,
-          report::printable_occurrence(run.occurrence), result_text(run)};
+          render::printable_occurrence(run.occurrence), result_text(run)};
 }
 
 Row cells_of(const store::Notice& notice) {
   return {local_time(notice.time), printable(notice.host), "-",
-          report::printable_occurrence(notice.subject), "skipped: " + skip_reason_text(notice)};
+          render::printable_occurrence(notice.subject), "skipped: " + skip_reason_text(notice)};
 }
 
 }  // namespace
@@ -54,7 +54,7 @@ std::string runs_text(const job::Job& job) {
 
   for (const std::string& line : schedule_lines(job, store::kMaxHistoryEntries))
     text += line + '\n';
-  if (job.pause) text += report::pause_text(*job.pause) + '\n';
+  if (job.pause) text += render::pause_text(*job.pause) + '\n';
   return text;
 }
 

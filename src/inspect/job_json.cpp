@@ -8,7 +8,7 @@
 #include "inspect/schedule_text.h"
 #include "job/job_state.h"
 #include "job/missed_times.h"
-#include "report/holder_text.h"
+#include "render/holder_text.h"
 
 namespace redlock::inspect {
 namespace {
@@ -140,7 +140,7 @@ std::string run_json(const job::Run& run) {
 }
 
 void add_pause(JsonObject& object, const job::Job& job) {
-  if (job.pause) object.json("pause", report::pause_json(*job.pause));
+  if (job.pause) object.json("pause", render::pause_json(*job.pause));
 }
 
 void add_job_state(JsonObject& object, const job::Job& job, Duration tolerance) {

@@ -11,16 +11,16 @@
 #include "base/printable.h"
 #include "base/wall_time.h"
 #include "os/signals.h"
-#include "report/holder_text.h"
-#include "report/occurrence_text.h"
-#include "report/table.h"
+#include "render/holder_text.h"
+#include "render/occurrence_text.h"
+#include "render/table.h"
 
 namespace redlock::inspect {
 namespace {
 
 std::string key_text(const job::Job& job, const job::Lock& lock, const store::LockStatus& status) {
   if (!status.exists) return status.pause ? "paused" : "free";
-  return report::holder_text(status.holder, holder_of(job, status), status.remaining, lock.key);
+  return render::holder_text(status.holder, holder_of(job, status), status.remaining, lock.key);
 }
 
 std::string state_text(const job::Job& job, const job::Lock& lock) {
@@ -63,7 +63,7 @@ std::string servers_text(const job::Job& job, const job::Lock& lock) {
     const std::string state = server.status ? key_text(job, lock, *server.status) : server.error;
     rows.push_back({server.name, state});
   }
-  return report::format_table(rows, 2);
+  return render::format_table(rows, 2);
 }
 
 std::string slots_text(const job::Job& job, const std::vector<const job::Lock*>& slots) {
@@ -73,7 +73,7 @@ std::string slots_text(const job::Job& job, const std::vector<const job::Lock*>&
     const std::string state = job.is_only_paused(*slot) ? "paused" : state_text(job, *slot);
     rows.push_back({printable(slot->name), state});
   }
-  const std::string table = report::format_table(rows, 2);
+  const std::string table = render::format_table(rows, 2);
 
   const auto taken = std::ranges::count_if(slots, &job::Lock::is_taken);
   if (job.has_slots_option())
@@ -89,9 +89,9 @@ std::string attempt_text(const job::OccurrenceStatus& occurrence) {
   // The number is only a lower bound if the record has dropped older starts.
   if (count > core::kMaxStarts) text += " or later";
 
-  text += " started " + report::origin_text(occurrence.starts.front());
+  text += " started " + render::origin_text(occurrence.starts.front());
   if (occurrence.state == job::OccurrenceStatus::State::running) return text;
-  return text + " and " + report::ending_text(occurrence.starts.front());
+  return text + " and " + render::ending_text(occurrence.starts.front());
 }
 
 std::string run_text(const job::Run& run) {
@@ -107,7 +107,7 @@ std::string status_text(const job::Job& job) {
   const job::Lock& lock = job.lock();
   const bool is_unknown = lock.state == job::Lock::State::unknown;
 
-  std::string text = job.pause ? label + report::pause_text(*job.pause) + '\n' : "";
+  std::string text = job.pause ? label + render::pause_text(*job.pause) + '\n' : "";
   if (job.is_only_paused(lock) && lock.waiting() > 0)
     text += detail_line(waiters_text(lock.waiting()));
 
@@ -150,7 +150,7 @@ std::string partial_pause_text(const job::PauseSpread& spread) {
 
 std::string result_text(const job::Run& run) {
   const int value = run.value.value_or(0);
-  const std::string how = run.broken_by ? report::break_text(*run.broken_by) : "lost";
+  const std::string how = run.broken_by ? render::break_text(*run.broken_by) : "lost";
   const std::string lost = run.lost_lock ? ", after the lock was " + how : "";
   switch (run.state) {
     case store::RunState::success:
@@ -169,7 +169,7 @@ std::string result_text(const job::Run& run) {
     case store::RunState::survivors:
       return "stopped, but some processes could not be killed";
     case store::RunState::broken:
-      return "lock " + report::break_text(run.broken_by.value_or("")) + "; no end recorded";
+      return "lock " + render::break_text(run.broken_by.value_or("")) + "; no end recorded";
     case store::RunState::unknown:
       return "no end recorded: possible host or network failure";
     case store::RunState::unrecorded:
@@ -223,7 +223,7 @@ std::string skip_reason_text(const store::Notice& notice) {
 std::string occurrence_text(const job::OccurrenceStatus& occurrence) {
   static constexpr const char* kStates[] = {"not started", "running",          "done",   "failed",
                                             "unfinished",  "no attempts left", "unknown"};
-  std::string text = occurrence.id.empty() ? "occurrence" : report::occurrence_name(occurrence.id);
+  std::string text = occurrence.id.empty() ? "occurrence" : render::occurrence_name(occurrence.id);
   text += fmt::format(": {}", kStates[static_cast<std::size_t>(occurrence.state)]);
   if (occurrence.state == job::OccurrenceStatus::State::unknown)
     return text + "; " + occurrence.problem;

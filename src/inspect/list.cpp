@@ -9,7 +9,7 @@
 #include "inspect/job_text.h"
 #include "inspect/output.h"
 #include "job/find_jobs.h"
-#include "report/occurrence_text.h"
+#include "render/occurrence_text.h"
 
 namespace redlock::inspect {
 namespace {
@@ -30,7 +30,7 @@ void add_lock_rows(SparseTable& table, const job::Job& job) {
     if (const auto holder = store::parse_holder(status->holder)) {
       const std::string pid = holder->finished ? "done" : std::to_string(holder->pid);
       table.add({printable(job.name), holder->host, pid, local_time(holder->since), left,
-                 servers(lock.agreeing), report::printable_occurrence(lock.occurrence),
+                 servers(lock.agreeing), render::printable_occurrence(lock.occurrence),
                  holder->user, holder->note});
     } else {
       const char* const who =

@@ -4,7 +4,7 @@
 #include <cstdio>
 
 #include "base/printable.h"
-#include "report/table.h"
+#include "render/table.h"
 
 namespace redlock::inspect {
 
@@ -48,7 +48,7 @@ std::string SparseTable::take_text() {
     }
   }
 
-  return report::format_table(std::exchange(rows_, {}));
+  return render::format_table(std::exchange(rows_, {}));
 }
 
 void JsonArrayPrinter::add(const std::string& element) {

@@ -7,7 +7,7 @@
 #include "inspect/schedule_text.h"
 #include "job/job_state.h"
 #include "job/read_job.h"
-#include "report/occurrence_text.h"
+#include "render/occurrence_text.h"
 
 namespace redlock::inspect {
 namespace {
@@ -36,7 +36,7 @@ void add_occurrence(JsonObject& object, const job::OccurrenceStatus& occurrence)
     object.text("occurrence_problem", occurrence.problem);
     return;
   }
-  object.json("attempts", json_array(occurrence.starts, report::start_json));
+  object.json("attempts", json_array(occurrence.starts, render::start_json));
 }
 
 void print_status_json(const job::Job& job) {

@@ -9,7 +9,7 @@
 #include "core/deadlines.h"
 #include "core/occurrence.h"
 #include "job/merge.h"
-#include "report/occurrence_text.h"
+#include "store/start_details.h"
 
 namespace redlock::job {
 namespace {
@@ -24,7 +24,7 @@ using Recency = std::tuple<bool, std::ptrdiff_t, WallTime>;
 /// older ones are compared by the clocks of their hosts.
 Recency recency_of(const core::Start& start, const Job& job) {
   const Run* const run = job.history.find(start.run);
-  if (run == nullptr) return {false, 0, report::start_time(start)};
+  if (run == nullptr) return {false, 0, store::start_time(start)};
   return {true, job.history.runs.data() - run, kEpoch};
 }
 

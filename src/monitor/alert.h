@@ -7,7 +7,7 @@
 #include "base/strong.h"
 #include "base/wall_time.h"
 #include "redis/url.h"
-#include "report/format.h"
+#include "render/format.h"
 
 namespace redlock::monitor {
 
@@ -29,7 +29,7 @@ struct Alert {
 
 /// The alert about a failed server, if a quorum remains. `error` is "SERVER: REASON".
 inline Alert server_alert(const redis::Url& url, const std::string& error) {
-  return {.text = report::strip_trailing_period(error) + "; the other servers still form a quorum",
+  return {.text = render::strip_trailing_period(error) + "; the other servers still form a quorum",
           .topic = url.display()};
 }
 

@@ -15,7 +15,7 @@
 #include "inspect/output.h"
 #include "inspect/schedule_text.h"
 #include "job/job_state.h"
-#include "report/holder_text.h"
+#include "render/holder_text.h"
 #include "store/history.h"
 
 namespace redlock::monitor {
@@ -93,7 +93,7 @@ bool Evaluation::add(const job::Job& job) {
 
 void Evaluation::add_within(const job::Job& job) {
   const Duration within = *config_.inspect.within;
-  const std::string pause = job.pause ? report::pause_text(*job.pause) : "";
+  const std::string pause = job.pause ? render::pause_text(*job.pause) : "";
 
   const bool has_expired = job.history.runs.empty() && (job.has_record || job.has_unlisted_token);
   if (has_expired && within >= store::kHistoryTtl) {
@@ -142,7 +142,7 @@ void Evaluation::add_overdue(const job::Job& job) {
   const bool is_exact = job.schedule->due == job.schedule->latest_due;
   const std::string due =
       (is_exact ? "due " : "due no earlier than ") + local_time(job.schedule->due);
-  const std::string pause = job.pause ? report::pause_text(*job.pause) : "";
+  const std::string pause = job.pause ? render::pause_text(*job.pause) : "";
   if (overdue == job::Answer::no) {
     return add_line(job, 0,
                     with_semicolons({"not overdue", job.pause ? pause : due,
@@ -180,7 +180,7 @@ void Evaluation::add_reminders(const job::Job& job) {
   const std::optional<store::Pause>& pause = job.pause;
   if (pause && pause->remaining.is_infinite() && pause->origin.since <= job.now - kForgottenPause) {
     alerts_.push_back({fmt::format("{}still paused since {}, and possibly forgotten: {}", label,
-                                   local_time(pause->origin.since), report::pause_text(*pause)),
+                                   local_time(pause->origin.since), render::pause_text(*pause)),
                        "pause", job.key, pause->origin.since});
   }
 

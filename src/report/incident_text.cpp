@@ -9,8 +9,8 @@
 #include "base/wall_time.h"
 #include "os/clock.h"
 #include "os/identity.h"
-#include "report/holder_text.h"
-#include "report/occurrence_text.h"
+#include "render/holder_text.h"
+#include "render/occurrence_text.h"
 #include "store/start_details.h"
 
 namespace redlock::report {
@@ -25,7 +25,7 @@ std::string offset_text(Seconds offset) {
 }
 
 std::string skipped_text(const config::OccurrenceConfig& occurrence, const std::string& reason) {
-  return fmt::format("{} was skipped: {}", occurrence_name(occurrence.id), reason);
+  return fmt::format("{} was skipped: {}", render::occurrence_name(occurrence.id), reason);
 }
 
 }  // namespace
@@ -39,12 +39,12 @@ std::string blocked_text(const config::LockConfig& lock, const core::Lease& leas
 
   const std::string reason =
       fmt::format("{} (use {} or {}; --history lists further skips): {}", cause, wait_longer,
-                  free_sooner, holder_text(lease, lock.slot_keys, now));
+                  free_sooner, render::holder_text(lease, lock.slot_keys, now));
   return skipped_text(lock.occurrence, reason);
 }
 
 std::string paused_text(const config::LockConfig& lock, const core::Lease& lease, TimePoint now) {
-  return "COMMAND was not started: " + holder_text(lease, lock.slot_keys, now);
+  return "COMMAND was not started: " + render::holder_text(lease, lock.slot_keys, now);
 }
 
 std::string late_text(const config::OccurrenceConfig& occurrence, std::size_t starts) {
@@ -63,7 +63,7 @@ std::string failed_text(std::string_view id, int status) {
       "{} has failed: COMMAND exited with status {}, and no attempt is left; -q reports this at "
       "most "
       "every 12 hours, so see --history for other failures",
-      occurrence_name(id), status);
+      render::occurrence_name(id), status);
 }
 
 std::string other_schedule_text(const config::OccurrenceConfig& occurrence,
@@ -71,7 +71,7 @@ std::string other_schedule_text(const config::OccurrenceConfig& occurrence,
   const std::string reason = fmt::format(
       "it was started {} under a different schedule, '{}' instead of '{}'; give each "
       "job its own NAME, and use the same schedule on all hosts",
-      origin_text(start), printable(store::details_of(start).schedule),
+      render::origin_text(start), printable(store::details_of(start).schedule),
       occurrence.details.schedule);
   return skipped_text(occurrence, reason);
 }
@@ -90,7 +90,8 @@ std::string repeated_start_text(std::string_view id, const core::Start& start) {
       "manual, the crontab or timer has more times than --schedule, two jobs share "
       "this NAME, or two hosts have the name '{}'; if the extra starts are intended "
       "(polling), add --max-delay inf",
-      occurrence_name(id), local_time(start_time(start)), printable(os::host_name()));
+      render::occurrence_name(id), local_time(store::start_time(start)),
+      printable(os::host_name()));
 }
 
 std::string server_clock_text(Seconds offset) {
@@ -100,7 +101,7 @@ std::string server_clock_text(Seconds offset) {
 
 std::string peer_clock_text(const core::PastRun& run, Seconds offset) {
   return fmt::format("the clock of the previous run, {}, was {} that of this host: {}",
-                     origin_text(run.origin), offset_text(offset), kClockAdvice);
+                     render::origin_text(run.origin), offset_text(offset), kClockAdvice);
 }
 
 std::string early_success_text(const config::LockConfig& lock, const core::Start& success,
@@ -108,7 +109,8 @@ std::string early_success_text(const config::LockConfig& lock, const core::Start
   const std::string reason = fmt::format(
       "it was done too early, at {}, by a run {}, whose clock was {} that of "
       "this host; synchronize the clocks; to run it again, {}",
-      local_time(started), origin_text(success), offset_text(ahead), forget_advice(lock));
+      local_time(started), render::origin_text(success), offset_text(ahead),
+      render::forget_advice(lock));
   return skipped_text(lock.occurrence, reason);
 }
 
@@ -116,7 +118,7 @@ std::string eviction_text(std::string_view id) {
   return fmt::format(
       "the record of the recent {} was deleted to make room, so it can run again; spread the IDs "
       "over several names, and use --check to verify that the ACL allows the archives",
-      occurrence_name(id));
+      render::occurrence_name(id));
 }
 
 }  // namespace redlock::report

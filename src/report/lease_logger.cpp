@@ -9,8 +9,8 @@
 
 #include "base/duration.h"
 #include "os/clock.h"
+#include "render/occurrence_text.h"
 #include "report/command_text.h"
-#include "report/occurrence_text.h"
 
 namespace redlock::report {
 namespace {
@@ -227,9 +227,9 @@ void LeaseLogger::log_unrecorded() {
   const bool succeeded = result && result->state == core::Start::State::succeeded;
   const char* const where = servers_.size() > 1 ? " on a quorum" : "";
 
-  std::string text =
-      fmt::format("cannot record the {} of {}{}: {}", succeeded ? "success" : "failure",
-                  occurrence_name(config_.lock.occurrence.id), where, reasons_.of_release());
+  std::string text = fmt::format(
+      "cannot record the {} of {}{}: {}", succeeded ? "success" : "failure",
+      render::occurrence_name(config_.lock.occurrence.id), where, reasons_.of_release());
   if (succeeded) text += "; other runs may repeat it or report it as failed";
   log_.error(text);
 }

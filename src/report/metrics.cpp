@@ -6,8 +6,8 @@
 
 #include "base/text.h"
 #include "base/wall_time.h"
-#include "report/metrics_file.h"
-#include "report/occurrence_text.h"
+#include "render/metrics_file.h"
+#include "render/occurrence_text.h"
 #include "report/result_file.h"
 
 namespace redlock::report {
@@ -15,7 +15,7 @@ namespace {
 
 constexpr std::string_view kOccurrenceInfo = "redlock_run_last_occurrence_info";
 
-constexpr Metric kMetrics[] = {
+constexpr render::Metric kMetrics[] = {
     {"redlock_run_runs_total", "counter", "Runs, by how they ended."},
     {"redlock_run_last_end_timestamp_seconds", "gauge", "End of the last run."},
     {"redlock_run_last_success_timestamp_seconds", "gauge",
@@ -39,10 +39,10 @@ std::string seconds(Duration span) {
 std::string metrics_text(const config::LockConfig& lock, const RunRecord& record,
                          const core::Verdict& verdict, const config::ProcessExit& end,
                          const std::string& before) {
-  MetricsFile file(kMetrics, before);
-  MetricsFile::Series& values = file.series();
+  render::MetricsFile file(kMetrics, before);
+  render::MetricsFile::Series& values = file.series();
 
-  const std::string label = metric_label("name", lock.name.get());
+  const std::string label = render::metric_label("name", lock.name.get());
   const auto set = [&](std::string_view metric, std::string value) {
     values[fmt::format("{}{{{}}}", metric, label)] = std::move(value);
   };
@@ -67,8 +67,8 @@ std::string metrics_text(const config::LockConfig& lock, const RunRecord& record
   if (lock.occurrence.exists()) {
     const std::string series = fmt::format("{}{{{},", kOccurrenceInfo, label);
     std::erase_if(values, [&series](const auto& value) { return value.first.starts_with(series); });
-    const std::string id =
-        backslash_escaped(printable_occurrence(lock.occurrence.id), kSpecialInLabel);
+    const std::string id = backslash_escaped(render::printable_occurrence(lock.occurrence.id),
+                                             render::kSpecialInLabel);
     const std::string info =
         fmt::format(R"({}occurrence="{}",outcome="{}"}})", series, id, core::result_name(verdict));
     values[info] = "1";

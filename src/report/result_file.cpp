@@ -9,8 +9,8 @@
 #include "base/json.h"
 #include "base/wall_time.h"
 #include "os/clock.h"
-#include "report/format.h"
-#include "report/occurrence_text.h"
+#include "render/format.h"
+#include "render/occurrence_text.h"
 #include "store/token.h"
 
 namespace redlock::report {
@@ -48,7 +48,7 @@ std::string past_run_json(const core::PastRun& run) {
 
 std::string server_json(const RunRecord::Server& server) {
   JsonObject one;
-  one.text("server", server.name).text("last_answer", name_of(server.reply_code));
+  one.text("server", server.name).text("last_answer", render::name_of(server.reply_code));
   if (!server.reason.empty()) one.text("reason", server.reason);
   return one.done();
 }
@@ -136,7 +136,7 @@ std::string result_text(const config::LockConfig& lock, const RunRecord& record,
   if (lock.occurrence.exists()) {
     object.text("occurrence", lock.occurrence.id)
         .json("recorded", record.recorded ? fmt::to_string(*record.recorded) : "null")
-        .json("other_attempts", json_array(record.other_starts, start_json));
+        .json("other_attempts", json_array(record.other_starts, render::start_json));
   }
   if (!record.skip_reason.empty()) object.text("skip_reason", record.skip_reason);
   if (verdict.forwarded_signal != 0) object.number("forwarded_signal", verdict.forwarded_signal);

@@ -6,7 +6,7 @@
 #include <utility>
 #include <variant>
 
-#include "report/format.h"
+#include "render/format.h"
 
 namespace redlock::report {
 
@@ -52,13 +52,13 @@ TimePoint RunLogger::wakeup() const {
 }
 
 void RunLogger::trace(const core::Send& send) {
-  log_.debug(fmt::format("{}: {} #{}", servers_[send.server.get()], name_of(send.request.kind),
-                         send.request.id.get()));
+  log_.debug(fmt::format("{}: {} #{}", servers_[send.server.get()],
+                         render::name_of(send.request.kind), send.request.id.get()));
 }
 
 void RunLogger::trace(const core::ServerReply& reply) {
   log_.debug(fmt::format("{}: #{} {}{}{}", servers_[reply.server.get()], reply.request.get(),
-                         name_of(reply.outcome.reply_code),
+                         render::name_of(reply.outcome.reply_code),
                          reply.outcome.reason.empty() ? "" : ": ", reply.outcome.reason));
 }
 

@@ -7,7 +7,7 @@
 
 #include "base/duration.h"
 #include "core/deadlines.h"
-#include "report/format.h"
+#include "render/format.h"
 
 namespace redlock::report {
 namespace {
@@ -18,16 +18,6 @@ std::string too_slow(const core::ServerReport& report) {
 }
 
 }  // namespace
-
-std::string server_count_warning(std::size_t servers) {
-  if (servers < 2 || servers % 2 == 1) return {};
-  if (servers == 2) {
-    return "2 servers tolerate no failure, because the quorum requires both; use 1 or 3";
-  }
-  return fmt::format(
-      "{} servers tolerate the loss of {}, the same as {} servers; use an odd number", servers,
-      servers - core::quorum_of(servers), servers - 1);
-}
 
 bool ServerWarnings::is_overdue(const core::ServerReport& report, TimePoint now) const {
   return !report.duplicate_of && report.awaiting_since + lease_.config().timing.node_timeout <= now;
@@ -53,7 +43,7 @@ std::string ServerWarnings::unavailable_warning(TimePoint now, bool last) const 
     const bool fails =
         !report.duplicate_of && !report.awaiting_since.is_never() && !report.reason.empty();
     if (!overdue && !fails) continue;
-    const std::string reason = strip_trailing_period(report.reason);
+    const std::string reason = render::strip_trailing_period(report.reason);
     all.push_back(names_[i] + ": " + (reason.empty() ? "no reply" : reason));
   }
   if (!due || all.empty()) return {};
@@ -140,12 +130,12 @@ std::string FailureReasons::of_server(std::size_t server, bool include_held, Tim
     if (!include_held) return {};
     return report.holder.is_pause ? "paused" : "held by another client";
   }
-  if (!report.reason.empty()) return strip_trailing_period(report.reason);
+  if (!report.reason.empty()) return render::strip_trailing_period(report.reason);
 
   // If this attempt has only just started, the error of the previous one is more informative.
   const Duration waited = now - report.awaiting_since;
   if (waited < timing.node_timeout && !report.previous_reason.empty()) {
-    return strip_trailing_period(report.previous_reason);
+    return render::strip_trailing_period(report.previous_reason);
   }
   if (!report.overdue && waited < timing.node_timeout) return {};
 
@@ -189,7 +179,7 @@ std::string FailureReasons::of_renewal(TimePoint now, TimePoint resumed_at) cons
   std::vector<std::string> all;
   for (std::size_t i = 0; i < servers_.size(); ++i) {
     const core::ServerReport& report = lease_.report(ServerIndex(i));
-    std::string reason = strip_trailing_period(report.reason);
+    std::string reason = render::strip_trailing_period(report.reason);
     if (report.reply_code == core::ReplyCode::gone) {
       reason = "key not found";
     } else if (report.reply_code == core::ReplyCode::held ||
@@ -214,7 +204,7 @@ std::string FailureReasons::of_release() const {
     const core::ServerReport& report = lease_.report(ServerIndex(i));
     if (!lease_.may_have_key(ServerIndex(i)) && !lease_.needs_record(ServerIndex(i))) continue;
     const std::string reason =
-        report.reason.empty() ? pending_(i) : strip_trailing_period(report.reason);
+        report.reason.empty() ? pending_(i) : render::strip_trailing_period(report.reason);
     all.push_back(servers_[i] + ": " + (reason.empty() ? "no reply" : reason));
   }
   return fmt::format("{}", fmt::join(all, "; "));

@@ -12,9 +12,6 @@
 
 namespace redlock::report {
 
-/// A warning if the number of servers is even; otherwise empty.
-std::string server_count_warning(std::size_t servers);
-
 /// Warns of problems that do not prevent a run: duplicate, unavailable or uptime-hiding servers.
 class ServerWarnings {
  public:

@@ -11,8 +11,8 @@
 #include "job/read_job.h"
 #include "os/child_process.h"
 #include "os/procfs.h"
+#include "render/occurrence_text.h"
 #include "report/command_text.h"
-#include "report/occurrence_text.h"
 #include "run/exec_prediction.h"
 #include "run/first_failure.h"
 #include "run/service_manager.h"
@@ -78,7 +78,7 @@ Decision resolve_exec_error(const config::Config& config, const job::Job& job,
                        job.occurrence->state == job::OccurrenceStatus::State::done;
   if (is_done) {
     Decision skip{Decision::Action::skip};
-    report::origin_text(job.occurrence->starts.front())
+    render::origin_text(job.occurrence->starts.front())
         .copy(skip.origin.data(), skip.origin.size() - 1);
     return skip;
   }
@@ -114,7 +114,7 @@ StepResult check_command(const config::Config& config, ProcessContext& context, 
     return {{{core::Ending::not_executable, error}, {config::exec_failure_code(error)}}};
   }
 
-  log.warning(report::already_done_text(config.lock, decision.origin.data()));
+  log.warning(render::already_done_text(config.lock, decision.origin.data()));
   log.warning(problem);
   notify_already_done(config.tree, config::get_process_env);
   return {{{core::Ending::already_done}, {0}}};

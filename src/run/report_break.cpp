@@ -5,7 +5,7 @@
 #include <string>
 
 #include "client/batch_client.h"
-#include "report/holder_text.h"
+#include "render/holder_text.h"
 #include "run/incident_client.h"
 #include "store/history.h"
 
@@ -28,7 +28,7 @@ void report_break(const config::Config& config, const ProcessContext& context,
       }
     }
   }
-  if (by) log.error("the lock was " + report::break_text(*by));
+  if (by) log.error("the lock was " + render::break_text(*by));
 }
 
 }  // namespace redlock::run

@@ -12,7 +12,7 @@
 #include "guard/nesting.h"
 #include "os/cgroup.h"
 #include "os/own_cgroup.h"
-#include "report/process_errors.h"
+#include "render/process_errors.h"
 #include "run/preflight.h"
 #include "run/report_break.h"
 #include "run/report_once.h"
@@ -69,7 +69,7 @@ report::RunResult run_under_lock(const config::Config& config, const ProcessCont
     const std::optional<report::RunRecord> record = runtime.record();
     const bool started = record && record->recorded.has_value();
     return {{started ? core::Ending::lost : core::Ending::not_started},
-            {report::log_exception(error, log)},
+            {render::log_exception(error, log)},
             record};
   }
 }
@@ -105,7 +105,7 @@ config::ProcessExit run_job(const config::Config& config, const os::InheritedSig
     report_break(config, context, result->incidents, log);
     report_once(config, context, result->incidents, log);
   } catch (const std::exception& error) {
-    const int code = report::log_exception(error, log);
+    const int code = render::log_exception(error, log);
     // An exception in one of the reports must not replace the result of the run.
     if (!result) result = report::RunResult{{core::Ending::not_started}, {code}};
   }

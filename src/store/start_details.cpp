@@ -74,4 +74,8 @@ StartDetails details_of(const core::Start& start) {
   return parse_details(take_field(text, "]"));
 }
 
+WallTime start_time(const core::Start& start) {
+  return parse_holder(start.token).value_or(Holder()).since;
+}
+
 }  // namespace redlock::store

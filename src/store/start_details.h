@@ -36,4 +36,7 @@ StartDetails details_of(const core::Start& start);
 std::string format_schedule(const StartDetails& details);
 StartDetails parse_details(std::string_view text);
 
+/// When `start` began, by the clock of its host; kEpoch, which sorts first, if that is unknown.
+WallTime start_time(const core::Start& start);
+
 }  // namespace redlock::store

@@ -47,7 +47,7 @@ std::vector<std::string> faults(const ServerFacts& facts,
                                 const config::Config& config = default_config()) {
   std::vector<std::string> texts;
   for (const Finding& finding : findings_of(facts, config, kNow)) {
-    if (finding.severity != report::Severity::good)
+    if (finding.severity != render::Severity::good)
       texts.push_back(finding.category + ": " + finding.text);
   }
   return texts;

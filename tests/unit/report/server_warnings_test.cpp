@@ -1,5 +1,6 @@
 #include "report/server_warnings.h"
 
+#include "render/format.h"
 #include "support/lease_driver.h"
 #include "support/text.h"
 
@@ -7,7 +8,7 @@ namespace redlock::test {
 namespace {
 
 using core::ReplyCode;
-using report::server_count_warning;
+using render::server_count_warning;
 using report::ServerWarnings;
 using Lines = std::vector<std::string>;
 

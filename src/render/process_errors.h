@@ -5,7 +5,7 @@
 
 #include "base/log.h"
 
-namespace redlock::report {
+namespace redlock::render {
 
 /// Logs `error`. Returns 71 for a std::system_error, which means a lack of resources, or else 70.
 int log_exception(const std::exception& error, Log& log);
@@ -13,4 +13,4 @@ int log_exception(const std::exception& error, Log& log);
 /// Flushes stdout. Returns `code`, or 71 if a write has failed with an error other than EPIPE.
 int flush_stdout(int code, Log& log);
 
-}  // namespace redlock::report
+}  // namespace redlock::render

@@ -1,4 +1,4 @@
-#include "report/holder_text.h"
+#include "render/holder_text.h"
 
 #include <fmt/format.h>
 
@@ -12,7 +12,7 @@
 #include "base/wall_time.h"
 #include "os/clock.h"
 
-namespace redlock::report {
+namespace redlock::render {
 namespace {
 
 /// Returns "; note: TEXT" or "". It ends a message, so that TEXT cannot pass for another part.
@@ -107,4 +107,4 @@ std::string break_text(const std::string& by) {
   return by.empty() ? "removed with --break" : "removed with --break by " + by;
 }
 
-}  // namespace redlock::report
+}  // namespace redlock::render

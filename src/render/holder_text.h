@@ -11,7 +11,7 @@
 #include "store/pause.h"
 #include "store/token.h"
 
-namespace redlock::report {
+namespace redlock::render {
 
 /// The last known holder of the lock and the remaining time: "held by web-07 (pid 4242) for 12m,
 /// lease ends in 21.3s". With several slots, describes the one that expires first.
@@ -30,4 +30,4 @@ std::string pause_json(const store::Pause& pause);
 /// `removed with --break by USER@HOST`. `by` must be printable, and is empty if unknown.
 std::string break_text(const std::string& by);
 
-}  // namespace redlock::report
+}  // namespace redlock::render

@@ -1,4 +1,4 @@
-#include "report/replace_file.h"
+#include "render/replace_file.h"
 
 #include <fcntl.h>
 #include <fmt/format.h>
@@ -24,7 +24,7 @@
 #include "os/child_process.h"
 #include "os/entropy.h"
 
-namespace redlock::report {
+namespace redlock::render {
 namespace {
 
 /// Limits the delay that a hung file system can cause.
@@ -224,4 +224,4 @@ std::optional<Error> replace_file(const std::string& path, WriteMode mode,
   return failure(reply + expansion_hint(path));
 }
 
-}  // namespace redlock::report
+}  // namespace redlock::render

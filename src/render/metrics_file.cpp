@@ -1,4 +1,4 @@
-#include "report/metrics_file.h"
+#include "render/metrics_file.h"
 
 #include <fmt/format.h>
 
@@ -9,7 +9,7 @@
 #include "base/text.h"
 #include "base/unicode.h"
 
-namespace redlock::report {
+namespace redlock::render {
 namespace {
 
 /// The metric to which a series or a comment belongs.
@@ -92,4 +92,4 @@ std::string MetricsFile::text() const {
   return text;
 }
 
-}  // namespace redlock::report
+}  // namespace redlock::render

@@ -3,9 +3,9 @@
 #include <set>
 #include <string>
 
-#include "report/metrics_file.h"
+#include "render/metrics_file.h"
 
-namespace redlock::report::metric_label_test {
+namespace redlock::render::metric_label_test {
 namespace {
 
 TEST_CASE("different names have different labels") {
@@ -27,4 +27,4 @@ TEST_CASE("control characters and the names of systemd units keep their labels")
 }
 
 }  // namespace
-}  // namespace redlock::report::metric_label_test
+}  // namespace redlock::render::metric_label_test

@@ -4,11 +4,10 @@
 #include <string>
 #include <string_view>
 
-#include "base/wall_time.h"
 #include "config/config.h"
 #include "core/occurrence.h"
 
-namespace redlock::report {
+namespace redlock::render {
 
 /// An occurrence ID with control characters escaped; a valid one is never truncated.
 std::string printable_occurrence(std::string_view id);
@@ -22,8 +21,6 @@ std::string origin_text(const core::Start& start);
 std::string origin_text(std::string_view origin);
 /// How a run ended, given that it no longer holds the lock: "exited with status 3".
 std::string ending_text(const core::Start& start);
-/// When `start` began, by the clock of its host; kEpoch, which sorts first, if that is unknown.
-WallTime start_time(const core::Start& start);
 
 /// How to let the occurrence of `lock` run again. It ends with arguments that are quoted for a
 /// shell, or are placeholders if they cannot be printed. With other servers or another prefix they
@@ -40,4 +37,4 @@ std::string unfinished_text(std::string_view origin);
 /// forwarded_signal, schedule and time_zone. The outcome is `unfinished` if no end is recorded.
 std::string start_json(const core::Start& start);
 
-}  // namespace redlock::report
+}  // namespace redlock::render

@@ -1,4 +1,4 @@
-#include "report/table.h"
+#include "render/table.h"
 
 #include <unistd.h>
 
@@ -10,7 +10,7 @@
 #include "base/unicode.h"
 #include "os/terminal.h"
 
-namespace redlock::report {
+namespace redlock::render {
 
 std::string format_table(const std::vector<std::vector<std::string>>& rows, std::size_t indent) {
   std::vector<std::size_t> widths;
@@ -79,4 +79,4 @@ std::string colourize(std::string text, Severity severity, bool coloured) {
   return kColours[static_cast<std::size_t>(severity)] + std::move(text) + "\x1b[0m";
 }
 
-}  // namespace redlock::report
+}  // namespace redlock::render

@@ -7,7 +7,7 @@
 #include <string>
 #include <string_view>
 
-namespace redlock::report {
+namespace redlock::render {
 
 /// Never reword `help`. node_exporter drops a metric whose text differs between files, as it would
 /// after an upgrade until every file has been written again.
@@ -43,4 +43,4 @@ class MetricsFile {
   std::string other_lines_;
 };
 
-}  // namespace redlock::report
+}  // namespace redlock::render

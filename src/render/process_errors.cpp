@@ -1,4 +1,4 @@
-#include "report/process_errors.h"
+#include "render/process_errors.h"
 
 #include <fmt/format.h>
 
@@ -9,7 +9,7 @@
 
 #include "config/exit_code.h"
 
-namespace redlock::report {
+namespace redlock::render {
 
 int log_exception(const std::exception& error, Log& log) {
   if (dynamic_cast<const std::system_error*>(&error) != nullptr) {
@@ -27,4 +27,4 @@ int flush_stdout(int code, Log& log) {
   return config::kExitOsError;
 }
 
-}  // namespace redlock::report
+}  // namespace redlock::render

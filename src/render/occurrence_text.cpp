@@ -1,4 +1,4 @@
-#include "report/occurrence_text.h"
+#include "render/occurrence_text.h"
 
 #include <fmt/format.h>
 
@@ -11,7 +11,7 @@
 #include "store/start_details.h"
 #include "store/token.h"
 
-namespace redlock::report {
+namespace redlock::render {
 namespace {
 
 std::string holder_origin_text(const std::optional<store::Holder>& origin) {
@@ -72,10 +72,6 @@ std::string ending_text(const core::Start& start) {
   return "ended with the outcome " + start.result;
 }
 
-WallTime start_time(const core::Start& start) {
-  return store::parse_holder(start.token).value_or(store::Holder()).since;
-}
-
 std::string forget_advice(const config::LockConfig& lock) {
   std::string text = fmt::format("first use the same server options with --forget {} --once-for {}",
                                  shell_argument(lock.name.get(), "NAME"),
@@ -94,7 +90,7 @@ std::string exhausted_text(const config::LockConfig& lock, const core::Starts& s
   std::string text = "no attempts left for " + occurrence_name(lock.occurrence.id);
   // `starts` can be empty, because a late reply may have cancelled a start since the decision.
   if (!starts.empty()) {
-    const core::Start& last = *std::ranges::max_element(starts, {}, start_time);
+    const core::Start& last = *std::ranges::max_element(starts, {}, store::start_time);
     text += fmt::format(": attempt {}{} started {} and {}", starts.size(),
                         starts.size() > core::kMaxStarts ? " or later" : "", origin_text(last),
                         ending_text(last));
@@ -132,4 +128,4 @@ std::string start_json(const core::Start& start) {
   return object.done();
 }
 
-}  // namespace redlock::report
+}  // namespace redlock::render

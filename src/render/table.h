@@ -6,7 +6,7 @@
 #include <string_view>
 #include <vector>
 
-namespace redlock::report {
+namespace redlock::render {
 
 /// Formats `rows` as left-aligned columns, two spaces apart and indented by `indent` spaces.
 std::string format_table(const std::vector<std::vector<std::string>>& rows, std::size_t indent = 0);
@@ -22,4 +22,4 @@ enum class Severity { good, warning, bad };
 bool use_colours();
 std::string colourize(std::string text, Severity severity, bool coloured);
 
-}  // namespace redlock::report
+}  // namespace redlock::render
