@@ -21,6 +21,7 @@
 #include "os/identity.h"
 #include "redis/errors.h"
 #include "store/history.h"
+#include "store/lease_replies.h"
 
 namespace redlock::check {
 namespace {

@@ -41,4 +41,40 @@ bool KeyFallbacks::simplify(store::Request& request, const redis::Reply& reply, 
   RR_UNREACHABLE();
 }
 
+bool drop_optional_key(store::Request& request) {
+  if (request.kind == core::RequestKind::renew) {
+    if (request.start || request.fence == FencingToken()) return false;
+    request.fence = FencingToken();
+    return true;
+  }
+
+  if (std::exchange(request.hand_over, false)) return true;
+  if (request.kind == core::RequestKind::release && request.start) {
+    if (request.start_only) return std::exchange(request.archives, false);
+    request.start_only = true;
+    return true;
+  }
+
+  if (request.kind == core::RequestKind::acquire && request.history == store::HistoryKey::none &&
+      request.reads_pause()) {
+    request.pause = store::PauseCheck::migrating;
+    request.archives = false;
+    return true;
+  }
+  if (request.pause == store::PauseCheck::migrating) {
+    // As a last resort read only the pause key, because a pause must prevent even --on-error run.
+    request.pause = store::PauseCheck::alone;
+    request.reads_starts = false;
+    return true;
+  }
+
+  if (request.history == store::HistoryKey::none || request.history_only) return false;
+  if (request.kind == core::RequestKind::release) {
+    request.history_only = true;
+  } else {
+    request.history = store::HistoryKey::none;
+  }
+  return true;
+}
+
 }  // namespace redlock::client

@@ -26,4 +26,8 @@ class KeyFallbacks {
   store::HistoryKey history_ = store::HistoryKey::standard;
 };
 
+/// For a request that fails during a slot migration (see needs_fewer_keys()): removes an optional
+/// key from it. Returns false if it has none.
+bool drop_optional_key(store::Request& request);
+
 }  // namespace redlock::client

@@ -24,6 +24,7 @@
 #include "redis/session.h"
 #include "redis/url.h"
 #include "store/keys.h"
+#include "store/lease_replies.h"
 #include "store/lease_scripts.h"
 
 namespace redlock::client {

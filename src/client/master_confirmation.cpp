@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "client/master_connection.h"
+#include "store/lease_replies.h"
 #include "store/lease_scripts.h"
 
 namespace redlock::client {

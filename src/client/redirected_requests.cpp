@@ -1,6 +1,8 @@
 #include "client/redirected_requests.h"
 
+#include "client/key_fallbacks.h"
 #include "core/requests.h"
+#include "store/lease_replies.h"
 
 namespace redlock::client {
 
@@ -9,7 +11,7 @@ bool RedirectedRequests::intercept(store::Request request, const redis::Reply& r
   if (std::optional<redis::Redirect> redirect = router_.redirect_for(reply, from)) {
     redirect_ = std::move(redirect);
     requests_.push_back(request);
-  } else if (redis::needs_fewer_keys(reply) && store::drop_optional_key(request)) {
+  } else if (redis::needs_fewer_keys(reply) && drop_optional_key(request)) {
     reroute(request, from);
   } else if (request.start_only && store::parse_reply(request.kind, reply).outcome.reply_code ==
                                        core::ReplyCode::granted) {

@@ -7,6 +7,7 @@
 #include "base/time.h"
 #include "core/requests.h"
 #include "redis/reply.h"
+#include "store/lease_replies.h"
 #include "store/lease_scripts.h"
 
 namespace redlock::client {

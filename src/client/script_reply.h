@@ -4,6 +4,7 @@
 
 #include "redis/reply.h"
 #include "redis/url.h"
+#include "store/lease_replies.h"
 #include "store/lease_scripts.h"
 
 namespace redlock::client {

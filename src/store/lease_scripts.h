@@ -1,5 +1,4 @@
-// Builds the script for each request of a lease, and converts its reply to an outcome, without I/O.
-// An outcome's `reason` is one printable line of bounded length; its `holder` is not sanitized.
+// Builds the script for each request of a lease, without I/O.
 #pragma once
 
 #include <cstdint>
@@ -9,7 +8,6 @@
 #include <vector>
 
 #include "core/requests.h"
-#include "redis/errors.h"
 #include "redis/reply.h"
 #include "store/keys.h"
 #include "store/occurrences.h"
@@ -91,49 +89,5 @@ redis::Command script_command(const LeaseParameters& lease, const Request& reque
 std::string waiter_channel(const LeaseParameters& lease);
 /// The Pub/Sub channel of all runs that wait for this run's occurrence; empty if it has none.
 std::string occurrence_channel(const LeaseParameters& lease);
-
-/// For a request that fails during a slot migration (see needs_fewer_keys()): removes an optional
-/// key from it. Returns false if it has none.
-bool drop_optional_key(Request& request);
-
-/// What the caller must do in addition to reporting the outcome.
-enum class FollowUp {
-  none,
-  /// Report the outcome, then close the connection, so that the master is discovered again.
-  reconnect,
-  /// Before reporting, send ROLE for confirm_absence(): a missing lock counts only on a master.
-  confirm_absence,
-  /// Before reporting, send ROLE for explain_no_eval(): a server without EVAL may be a Sentinel.
-  explain_no_eval,
-};
-
-struct ParsedReply {
-  core::Outcome outcome;
-  FollowUp follow_up = FollowUp::none;
-};
-
-ParsedReply parse_reply(core::RequestKind kind, const redis::Reply& reply);
-
-/// Parses the reply to an acquire for an occurrence, which also returns the occurrence's starts.
-ParsedReply parse_once_reply(redis::Reply reply);
-
-/// Parses the reply to the renewal with which a run joins another run's lease: granted, with
-/// `fence`, or misconfigured if that lease has ended.
-ParsedReply parse_join_reply(const redis::Reply& reply, FencingToken fence);
-
-/// Updates `queued`, the outcome of a queue request, if `reply` rejects the following SUBSCRIBE.
-void apply_subscribe_reply(const redis::Reply& reply, core::Outcome& queued);
-
-/// Returns `granted` if the reply to WAIT reports at least `required` replicas, otherwise `failed`.
-ParsedReply confirm_replication(const ParsedReply& granted, std::int64_t required,
-                                const redis::Reply& reply);
-
-/// Returns `tentative` (foreign or gone) unless the reply to ROLE identifies a replica or a
-/// Sentinel. It is also returned if ROLE is denied or unsupported.
-ParsedReply confirm_absence(const ParsedReply& tentative, const redis::Reply& role);
-/// Explains an "unknown command" reply to EVAL: `is_sentinel` if ROLE says so, else `tentative`.
-ParsedReply explain_no_eval(const ParsedReply& tentative, const redis::Reply& role);
-
-core::Outcome to_outcome(redis::Failure failure);
 
 }  // namespace redlock::store

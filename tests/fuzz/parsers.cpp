@@ -20,6 +20,7 @@
 #include "schedule/posix_tz.h"
 #include "schedule/syntax.h"
 #include "schedule/utc_offset.h"
+#include "store/lease_replies.h"
 #include "store/lease_scripts.h"
 #include "store/lock_status.h"
 #include "store/scripts.h"

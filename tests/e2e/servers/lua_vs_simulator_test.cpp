@@ -19,6 +19,7 @@
 #include "sim/world.h"
 #include "store/history.h"
 #include "store/incident_notices.h"
+#include "store/lease_replies.h"
 #include "store/lease_scripts.h"
 #include "store/occurrences.h"
 #include "store/pause.h"

@@ -7,6 +7,7 @@
 
 #include "redis/errors.h"
 #include "redis/reply.h"
+#include "store/lease_replies.h"
 #include "support/fake_redis.h"
 #include "support/node_driver.h"
 
