@@ -143,6 +143,18 @@ struct KeyHolder {
   bool is_pause = false;
 };
 
+/// The parts of a reply that only the messages of a run need. No decision depends on them.
+struct Diagnostics {
+  /// acquire: the server's clock, if requested and permitted.
+  std::optional<WallTime> server_time;
+  /// acquire with a schedule: the time zone of the job's latest scheduled start; empty if unknown.
+  std::string previous_zone;
+  /// acquire, renew: the stored line of an occurrence that was deleted to make room for our start.
+  std::string evicted;
+  /// acquire: we lack the permission to query the server's uptime.
+  bool uptime_hidden = false;
+};
+
 /// The parsed reply to one request. Member comments name the requests and replies they apply to.
 struct Outcome {
   ReplyCode reply_code = ReplyCode::unknown;
@@ -164,19 +176,12 @@ struct Outcome {
   std::optional<Starts> starts;
   /// acquire, if granted or with `reads_starts`: the latest other run in the history, if any.
   std::optional<PastRun> previous_run;
-  /// acquire: the server's clock, if requested and permitted.
-  std::optional<WallTime> server_time;
-  /// acquire with a schedule: the time zone of the job's latest scheduled start; empty if unknown.
-  std::string previous_zone;
-  /// acquire, renew: the stored line of an occurrence that was deleted to make room for our start.
-  std::string evicted;
-  /// acquire: we lack the permission to query the server's uptime.
-  bool uptime_hidden = false;
   /// refused: the ACL denies a key of the request.
   bool key_denied = false;
   /// Explains below_min_uptime, an error, or why a queue request could not subscribe to
   /// notifications. May quote the server or the system, but never contains a secret.
   std::string reason;
+  Diagnostics diagnostics;
 };
 
 }  // namespace redlock::core

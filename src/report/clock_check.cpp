@@ -19,8 +19,8 @@ void ClockCheck::on_reply(const core::ServerReply& reply, WallTime now) {
   // The request was executed between `sent` and `now`. Assumes the time that gives the smallest
   // offset, so that a delayed reply is not mistaken for a wrong clock.
   const WallTime sent = std::min(sent_[reply.server.get()], now);
-  if (outcome.server_time) {
-    const WallTime time = *outcome.server_time;
+  if (outcome.diagnostics.server_time) {
+    const WallTime time = *outcome.diagnostics.server_time;
     offsets_[reply.server.get()] = std::clamp(time, sent, now) - time;
   }
 

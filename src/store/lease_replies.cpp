@@ -101,8 +101,8 @@ Outcome held_by(ReplyCode reply_code, const Reply& pttl, const Reply& value) {
 
 /// Stores `server` in `outcome`: the server's run_id, "" if unknown, or "-" if INFO is denied.
 void set_server_id(const std::string& server, Outcome& outcome) {
-  outcome.uptime_hidden = server == "-";
-  if (!outcome.uptime_hidden) outcome.server_id = server;
+  outcome.diagnostics.uptime_hidden = server == "-";
+  if (!outcome.diagnostics.uptime_hidden) outcome.server_id = server;
 }
 
 ParsedReply absent(ReplyCode reply_code) {
@@ -194,7 +194,7 @@ ParsedReply parse_renew(Code code, const Reply& reply) {
   const bool has_start = has_types(reply, {kInteger, kInteger, kText});
   if (code == Code::ok && (has_start || has_types(reply, {kInteger, kInteger}))) {
     Outcome outcome = make_outcome(ReplyCode::granted);
-    if (has_start) outcome.evicted = reply.elements[2].text;
+    if (has_start) outcome.diagnostics.evicted = reply.elements[2].text;
     outcome.raised = reply.elements[1].integer == 1;
     return {std::move(outcome)};
   }
@@ -288,9 +288,9 @@ ParsedReply parse_once_reply(Reply reply) {
   parsed.outcome.starts = std::move(starts);
   parsed.outcome.previous_run = parse_previous_run(appended.elements[1].text);
   if (const auto seconds = parse_integer<std::uint32_t>(appended.elements[2].text))
-    parsed.outcome.server_time = from_unix(*seconds);
-  parsed.outcome.evicted = appended.elements[3].text;
-  parsed.outcome.previous_zone = percent_decode(appended.elements[4].text).value_or("");
+    parsed.outcome.diagnostics.server_time = from_unix(*seconds);
+  parsed.outcome.diagnostics.evicted = appended.elements[3].text;
+  parsed.outcome.diagnostics.previous_zone = percent_decode(appended.elements[4].text).value_or("");
   return parsed;
 }
 

@@ -123,7 +123,7 @@ TEST_CASE("a server that denies INFO grants the lock, and its uptime is reported
   const Outcome outcome = driver.outcome(driver.acquire());
   CHECK(outcome.reply_code == ReplyCode::granted);
   CHECK(outcome.server_id.empty());
-  CHECK(outcome.uptime_hidden);
+  CHECK(outcome.diagnostics.uptime_hidden);
 }
 
 TEST_CASE("every request kind reports NOAUTH if the server requires a password") {

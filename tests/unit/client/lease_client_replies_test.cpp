@@ -194,12 +194,12 @@ TEST_CASE("successful replies are parsed as granted") {
   CHECK(acquired.reply_code == ReplyCode::granted);
   CHECK(acquired.fence == FencingToken(1'700'000'000'123));
   CHECK(acquired.server_id == "abc");
-  CHECK(!acquired.uptime_hidden);
+  CHECK(!acquired.diagnostics.uptime_hidden);
   const Outcome info_denied =
       exchange_with(RequestKind::heal, "*3\r\n:1\r\n$1\r\n7\r\n$1\r\n-\r\n").outcome;
   CHECK(info_denied.reply_code == ReplyCode::granted);
   CHECK(info_denied.server_id.empty());
-  CHECK(info_denied.uptime_hidden);
+  CHECK(info_denied.diagnostics.uptime_hidden);
   const Outcome renewed = exchange_with(RequestKind::renew, "*2\r\n:1\r\n:1\r\n").outcome;
   CHECK(renewed.reply_code == ReplyCode::granted);
   CHECK(renewed.raised);

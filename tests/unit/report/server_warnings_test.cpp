@@ -139,11 +139,11 @@ TEST_CASE("a duplicate server that is detected late and unknown uptimes are repo
   outcome.server_id = "one";
   d.reply(0, outcome);
   outcome.server_id.clear();
-  outcome.uptime_hidden = true;
+  outcome.diagnostics.uptime_hidden = true;
   d.reply(1, outcome);
   d.after_stragglers();
   outcome.server_id = "one";
-  outcome.uptime_hidden = false;
+  outcome.diagnostics.uptime_hidden = false;
   d.reply(2, outcome);
   const Lines lines = warnings.due(d.now, false);
   REQUIRE(lines.size() == 2);
