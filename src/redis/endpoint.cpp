@@ -2,6 +2,7 @@
 
 #include <arpa/inet.h>
 #include <fmt/format.h>
+#include <net/if.h>
 #include <netinet/in.h>
 #include <sys/socket.h>
 #include <sys/un.h>
@@ -34,8 +35,15 @@ std::optional<Address> numeric_address(const std::string& host, std::uint16_t po
   sockaddr_in6 v6{};
   v6.sin6_family = AF_INET6;
   v6.sin6_port = htons(port);
-  if (::inet_pton(AF_INET6, host.c_str(), &v6.sin6_addr) == 1) return to_address(v6);
-  return std::nullopt;
+  std::string_view zone = host;
+  const std::string address(take_field(zone, "%"));
+  if (::inet_pton(AF_INET6, address.c_str(), &v6.sin6_addr) != 1) return std::nullopt;
+  if (zone.empty()) return to_address(v6);
+
+  // The zone is the name or the index of an interface. The resolver reports an unknown one.
+  v6.sin6_scope_id = ::if_nametoindex(std::string(zone).c_str());
+  if (v6.sin6_scope_id == 0) v6.sin6_scope_id = parse_integer<std::uint32_t>(zone).value_or(0);
+  return v6.sin6_scope_id == 0 ? std::nullopt : std::optional(to_address(v6));
 }
 
 Address socket_address(const std::string& path) {

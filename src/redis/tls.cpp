@@ -479,8 +479,9 @@ std::unique_ptr<TlsSession> Tls::session(std::vector<std::string> names, bool se
   if (is_regular_file(options_.certificate) && is_regular_file(options_.key)) update_context();
   ::ERR_clear_error();
 
-  // The trailing dot of a fully qualified name is not part of the name in a certificate.
+  // A certificate has neither the zone of an IPv6 address nor the trailing dot of a name.
   for (std::string& name : names) {
+    name = name.substr(0, name.find('%'));
     if (name.size() > 1 && name.ends_with('.')) name.pop_back();
   }
   // --sni replaces the names. A Sentinel keeps its own, because the option is meant for the master.

@@ -97,11 +97,14 @@ ParseError parse_bracketed_host(std::string_view text, Endpoint& endpoint) {
   const std::size_t end = text.find(']');
   if (end == std::string_view::npos) return "the '[' of an IPv6 address has no ']'";
 
-  endpoint.host = std::string(text.substr(1, end - 1));
+  // A link-local address is followed by its zone, as in [fe80::1%25eth0] (RFC 6874).
+  const std::string_view literal = text.substr(1, end - 1);
+  const std::string address(literal.substr(0, literal.find("%25")));
+  endpoint.host = percent_decode(literal).value_or("");
   in6_addr ignored{};
-  if (endpoint.host.find('\0') != std::string::npos ||
-      ::inet_pton(AF_INET6, endpoint.host.c_str(), &ignored) != 1) {
-    return "expected an IPv6 address between '[' and ']'";
+  if (::inet_pton(AF_INET6, address.c_str(), &ignored) != 1 || endpoint.host.empty() ||
+      endpoint.host.ends_with('%') || printable(endpoint.host) != endpoint.host) {
+    return "expected an IPv6 address between '[' and ']', as in [::1] or [fe80::1%25eth0]";
   }
 
   const std::string_view rest = text.substr(end + 1);

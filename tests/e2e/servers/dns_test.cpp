@@ -164,6 +164,22 @@ TEST_CASE("a server is reachable over IPv6, by address and by name") {
              exit_with(0));
 }
 
+TEST_CASE("a server is reachable at a link-local address with a zone") {
+  SKIP_UNLESS(can_unshare());
+  SKIP_UNLESS(has_ipv6());
+  const std::string script = R"(
+    ip link set lo up && ip address add fe80::1/64 dev lo nodad || exit
+    redis-server --bind '::*' --protected-mode no --save '' >/dev/null &
+    until redis-cli -h fe80::1%lo ping >/dev/null 2>&1; do sleep 0.05; done
+    for zone in lo 1 missing; do "$0" -r "redis://[fe80::1%25$zone]" job true; echo $?; done
+    kill $!)";
+
+  const ProcessResult result =
+      Launch({binary()}).under(unshare_command({"--net", "sh", "-c", script})).run();
+  CHECK_MESSAGE(result.out == "0\n0\n69\n", result.err);
+  CHECK_MESSAGE(contains(result.err, "cannot resolve 'fe80::1%missing'"), result.err);
+}
+
 TEST_CASE("the lease is kept when the host name moves to a promoted replica") {
   SKIP_UNLESS(is_privileged());
   const ReservedPort reserved;

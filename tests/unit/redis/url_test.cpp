@@ -68,6 +68,7 @@ TEST_CASE("%XX is decoded; '+' and '=' are literal") {
 
 TEST_CASE("IPv6 addresses are enclosed in brackets") {
   CHECK(good("redis://[::1]").endpoints[0].host == "::1");
+  CHECK(good("redis://[fe80::1%25eth0]:7").endpoints[0].host == "fe80::1%eth0");
   CHECK(good("redis://:pw@[2001:db8::1]:7000/3").endpoints[0].host == "2001:db8::1");
   CHECK(good("redis://:pw@[2001:db8::1]:7000/3").endpoints[0].port == 7000);
 }
@@ -155,6 +156,10 @@ TEST_CASE("a malformed URL is rejected with the cause and a valid example") {
       {"redis://[h]", "an IPv6 address"},
       {"redis://[]", "an IPv6 address"},
       {"redis://[::1%00]", "an IPv6 address"},
+      {"redis://[fe80::1%eth0]", "[fe80::1%25eth0]"},
+      {"redis://[fe80::1%31]", "an IPv6 address"},
+      {"redis://[fe80::1%25]", "an IPv6 address"},
+      {"redis://[fe80::1%25a%0A]", "an IPv6 address"},
       {"redis://[::1]6379", "only a port may follow"},
       {"redis://[::1]:x", "the port must be"},
       {"redis://h%", "two hexadecimal digits"},
