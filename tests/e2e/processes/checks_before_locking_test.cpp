@@ -308,8 +308,8 @@ TEST_CASE("-q prints a --break that cannot be recorded") {
   const TempDir dir;
   Run run = probe_job(server, {}, {"touch", dir.file("in"), "await", dir.file("never")}).start();
   REQUIRE(wait_until([&] { return exists(dir.file("in")); }));
-  // A server at its memory limit still deletes keys.
-  server.command({"CONFIG", "SET", "maxmemory", "1"});
+  // Deleting the key needs no SET.
+  server.command({"ACL", "SETUSER", "default", "-set"});
   const ProcessResult result = redlock(server, {"-q", "--break", "--yes", "job"}).run();
   CHECK_EXIT(result, exit_with(0));
   CHECK(contains(result.err, "cannot record the break"));
