@@ -1,7 +1,7 @@
 // The metrics of a run (--metrics-file).
 #include <fmt/format.h>
 
-#include <cstdint>
+#include <cstdlib>
 #include <string_view>
 
 #include "base/text.h"
@@ -57,7 +57,8 @@ std::string metrics_text(const config::LockConfig& lock, const RunRecord& record
   }
 
   std::string& runs = runs_with(core::result_name(verdict));
-  runs = std::to_string(parse_integer<std::uint64_t>(runs).value_or(0) + 1);
+  // An editor may have added a CR or a fraction.
+  runs = std::to_string(std::strtoull(runs.c_str(), nullptr, 10) + 1);
 
   const std::string ended =
       fmt::format("{:.3f}", static_cast<double>(to_unix_ms(record.ended)) / 1e3);

@@ -251,6 +251,15 @@ TEST_CASE("a file that is written in place keeps its content if the disk is full
   CHECK(result.out == before);
 }
 
+TEST_CASE("a counter continues after the metrics file was saved with Windows line endings") {
+  RedisServer server;
+  const TempDir dir;
+  const std::string series = R"(redlock_run_runs_total{name="job",outcome="success"})";
+  const std::string file = dir.write("m", series + " 3\r\n");
+  CHECK_EXIT(redlock(server, {"--metrics-file", file, "job", "true"}).run(), exit_with(0));
+  CHECK(value(read_file(file), series) == 4);
+}
+
 TEST_CASE("a last line that was cut off is dropped from the metrics file") {
   RedisServer server;
   const TempDir dir;
