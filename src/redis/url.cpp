@@ -361,7 +361,8 @@ std::string Url::address() const {
 
   std::vector<std::string> nodes;
   nodes.reserve(endpoints.size());
-  for (const Endpoint& endpoint : endpoints) nodes.push_back(endpoint.display());
+  for (const Endpoint& endpoint : endpoints)
+    nodes.push_back(percent_encode(endpoint.display(), ""));
   std::ranges::sort(nodes);
 
   std::string text = tls ? "rediss" : "redis";

@@ -69,6 +69,7 @@ TEST_CASE("%XX is decoded; '+' and '=' are literal") {
 TEST_CASE("IPv6 addresses are enclosed in brackets") {
   CHECK(good("redis://[::1]").endpoints[0].host == "::1");
   CHECK(good("redis://[fe80::1%25eth0]:7").endpoints[0].host == "fe80::1%eth0");
+  CHECK(good("redis://[fe80::1%25eth0]:7").address() == "redis://[fe80::1%25eth0]:7");
   CHECK(good("redis://:pw@[2001:db8::1]:7000/3").endpoints[0].host == "2001:db8::1");
   CHECK(good("redis://:pw@[2001:db8::1]:7000/3").endpoints[0].port == 7000);
 }
