@@ -63,11 +63,14 @@ std::size_t display_width(std::string_view text) {
   std::size_t columns = 0;
   while (!text.empty()) {
     const utf8proc_property_t& property = *::utf8proc_get_property(take_character(text).code_point);
-    // Terminals join the parts of a Hangul syllable, and give a column to a spacing mark.
+    // Terminals join the parts of a Hangul syllable, and give a column to a spacing mark, and to a
+    // sign that precedes a number.
     if (property.boundclass == UTF8PROC_BOUNDCLASS_V ||
         property.boundclass == UTF8PROC_BOUNDCLASS_T)
       continue;
-    columns += property.category == UTF8PROC_CATEGORY_MC ? 1U : property.charwidth;
+    const bool is_spacing = property.category == UTF8PROC_CATEGORY_MC ||
+                            property.boundclass == UTF8PROC_BOUNDCLASS_PREPEND;
+    columns += is_spacing ? 1U : property.charwidth;
   }
   return columns;
 }

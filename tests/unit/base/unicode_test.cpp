@@ -20,7 +20,9 @@ TEST_CASE("the display width counts the columns of a terminal") {
   CHECK(display_width("backup") == 6);
   CHECK(display_width("\u5907\u4EFD") == 4);
   CHECK(display_width("e\u0301") == 1);
-  // A Devanagari vowel sign, and a Hangul syllable that is written as three letters.
+  // An Arabic number sign, a Devanagari vowel sign, and a Hangul syllable that is written as three
+  // letters.
+  CHECK(display_width("\u0600\u0661") == 2);
   CHECK(display_width("\u0915\u093E\u092E") == 3);
   CHECK(display_width("\u1112\u1161\u11AB") == 2);
 }
