@@ -20,8 +20,7 @@
 namespace redlock {
 namespace {
 
-/// How long reading a whole file may wait for data; a named pipe may never get a writer. An
-/// anonymous pipe, as from
+/// The time limit for a whole file; a named pipe may never get a writer. An anonymous pipe, as from
 /// `<(command)`, gets more time: it has a writer, but that may have to authenticate first.
 constexpr Duration kReadTimeout = Duration::seconds(5);
 constexpr Duration kAnonymousPipeTimeout = Duration::seconds(60);
