@@ -2,6 +2,7 @@
 #include <doctest/doctest.h>
 
 #include <algorithm>
+#include <cstdlib>
 #include <functional>
 #include <nlohmann/json.hpp>
 #include <string>
@@ -177,9 +178,9 @@ TEST_CASE("listings skip another program's oversized key names, and do not keep 
     end)",
                   "0"});
 
-  // The sanitizers reserve far more memory than they use.
-  Args limit{"prlimit", "--data=50000000"};
-  if (redlock({"--version"}).under(limit).run().out.empty()) limit = {"env"};
+  // RR_BINARY selects another build. The sanitized one reserves far more memory than it uses.
+  const Args limit =
+      std::getenv("RR_BINARY") == nullptr ? Args{"prlimit", "--data=50000000"} : Args{"env"};
 
   for (const char* const listing : {"--list", "--history"}) {
     const ProcessResult result = redlock(server, {listing, "--json"}).under(limit).run();
