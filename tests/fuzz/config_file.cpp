@@ -30,7 +30,9 @@ std::optional<cli::OptionValues> read_values(std::string_view content) {
   try {
     return cli::file_values(path);
   } catch (const cli::UsageError& error) {
-    RR_ASSERT(error.code == config::kExitConfig && error.message.starts_with(path));
+    const bool is_binary = content.find('\0') != std::string_view::npos;
+    RR_ASSERT(error.code == config::kExitConfig);
+    RR_ASSERT(error.message.starts_with(is_binary ? "cannot read " + path : path));
     return std::nullopt;
   }
 }
