@@ -89,30 +89,6 @@ TEST_CASE("PostgreSQL: the work of a file is committed, however the file ends") 
       {insert + "\n", insert + ";\n\\q\n", "DO $$ BEGIN " + insert + "; END $$;\n"});
 }
 
-// On its own, the file commits each statement, and so sees the changes of other sessions.
-TEST_CASE("a file can update a row that another session has changed since the file read it") {
-  const Kind kind = each_kind();
-  SKIP_UNLESS(is_installed(kind));
-  const DatabaseServer database(kind);
-  if (kind == Kind::mariadb) {
-    const std::string setting = database.execute("SHOW VARIABLES LIKE 'innodb_snapshot_isolation'");
-    SKIP_UNLESS((Requirement{!setting.empty(), "MariaDB with innodb_snapshot_isolation"}));
-    REQUIRE(setting.ends_with("\tON\n"));
-  }
-  database.execute("CREATE TABLE account AS SELECT 0 AS balance");
-  const std::string file =
-      "SELECT balance FROM account;\n" + kInsert + ";\nUPDATE account SET balance = balance + 1;\n";
-  const Hosts hosts(database, with_key(database, file));
-
-  Run run = hosts.start_first_attempt();
-  database.execute("UPDATE account SET balance = 10");
-  database.finish_inserts();
-
-  CHECK_EXIT(run.wait(), exit_with(0));
-  CHECK(database.execute("SELECT balance FROM account") == "11\n");
-  CHECK(database.rows("job_run") == 1);
-}
-
 // --- failures ------------------------------------------------------------------------------------
 
 /// Runs `attempt`, which must fail with a message that contains `cause`, and commit nothing. The
@@ -172,6 +148,16 @@ TEST_CASE("a job whose file is missing fails, and commits nothing") {
 
   CHECK_EXIT(hosts.shell("rm job.sql").run(), exit_with(0));
   check_failure_and_retry(database, hosts, hosts.host(), "job.sql");
+}
+
+// With --single-transaction, psql 14 commits after an error that does not come from the server.
+TEST_CASE("PostgreSQL: a \\copy from a missing file commits nothing") {
+  SKIP_UNLESS(full_size());
+  SKIP_UNLESS(has_postgresql());
+  const DatabaseServer database(Kind::postgresql);
+  const Hosts hosts(database, with_key(database, kInsert + ";\n\\copy invoice FROM absent.csv\n"));
+
+  check_failure_and_retry(database, hosts, hosts.host(), "absent.csv");
 }
 
 TEST_CASE("a run without an occurrence fails, and commits nothing") {

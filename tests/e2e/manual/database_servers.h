@@ -121,6 +121,14 @@ tcp_keepintvl = 1
     return result.out;
   }
 
+  /// Starts `sql` in another session, and returns once that has ended or waits for a lock.
+  Run start_session(const std::string& sql) const {
+    const bool is_mariadb = kind_ == Kind::mariadb;
+    Run session = client((is_mariadb ? "SET innodb_lock_wait_timeout = 600; " : "") + sql).start();
+    REQUIRE(wait_until([&] { return session.ended() || has_lock_wait(); }));
+    return session;
+  }
+
   int rows(const std::string& table = "invoice") const {
     return std::stoi(execute("SELECT count(*) FROM " + table));
   }
@@ -133,10 +141,10 @@ tcp_keepintvl = 1
                     : "SELECT id FROM information_schema.processlist WHERE state = 'User sleep'"));
   }
 
-  /// True while a session waits for a row of another transaction.
+  /// True while a session waits for a row or table of another transaction.
   bool has_lock_wait() const {
     return execute(kind_ == Kind::postgresql
-                       ? "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'transactionid'"
+                       ? "SELECT count(*) FROM pg_stat_activity WHERE wait_event_type = 'Lock'"
                        : "SELECT variable_value FROM information_schema.global_status "
                          "WHERE variable_name = 'Innodb_row_lock_current_waits'") != "0\n";
   }
@@ -195,12 +203,11 @@ tcp_keepintvl = 1
                                            "--tmpdir=" + dir_.path(), "--innodb-log-file-size=4M"};
     initialize(as_owner({"mariadb-install-db"}).args(options).args({"--skip-test-db", "--force"}));
     // The default wait for a row is 50s. It is scaled down like the other times in the tests.
-    // Snapshot isolation is the default since MariaDB 11.6.2; "loose" lets a server lack it.
     start(as_owner({path_of("mariadbd")})
               .args(options)
               .args({socket, "--skip-grant-tables", "--skip-name-resolve",
                      network_ ? "--bind-address=" + Network::address(0) : "--skip-networking",
-                     "--innodb-lock-wait-timeout=1", "--loose-innodb-snapshot-isolation=ON"}));
+                     "--innodb-lock-wait-timeout=1"}));
 
     // Unlike real work, a SLEEP() of five seconds would notice that the client has disconnected.
     execute("CREATE FUNCTION slow() RETURNS integer BEGIN WHILE LOAD_FILE('" + dir_.file("finish") +
