@@ -180,7 +180,7 @@ TEST_CASE("an acknowledgment of the previous release stays valid, also after a p
   VirtualTime time(server);
   CHECK_EXIT(time.run(daily("job", "false")), exit_with(1));
   time.advance_to(kHour);
-  CHECK_EXIT(time.launch({"--pause", "1s", "job"}, program_of(Version::previous)).run(),
+  CHECK_EXIT(time.launch({"--acknowledge", "job"}, program_of(Version::previous)).run(),
              exit_with(0));
   time.advance_to(2 * kHour);
   CHECK_EXIT(time.run({"--pause", "1m", "job"}), exit_with(0));

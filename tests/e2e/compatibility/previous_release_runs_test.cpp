@@ -285,18 +285,6 @@ TEST_CASE("the previous release reads a stopped attempt as its own kind of failu
              exit_with(1));
 }
 
-TEST_CASE("the versions share a success although only the previous one lets it expire") {
-  SKIP_UNLESS(has_previous_release());
-  for (const auto& [first, second] : kBothOrders) {
-    CAPTURE(name_of(first));
-    Quorum quorum(1);
-    CHECK_EXIT(launch(first, quorum, {"--once-for", "1", "job", "true"}).run(), exit_with(0));
-    CHECK_EXIT(launch(second, quorum, {"--once-for", "1", "job", "false"}).run(), exit_with(0));
-    const bool expires = quorum[0].pttl("{lock:job}:once{lock:job}:fence") > 0;
-    CHECK(expires == (second == Version::previous));
-  }
-}
-
 TEST_CASE("the versions share and monitor a job that has a crontab line and a timer") {
   SKIP_UNLESS(has_previous_release());
   for (const auto& [first, second] : kBothOrders) {

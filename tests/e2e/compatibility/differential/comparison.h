@@ -1,7 +1,6 @@
 // Compares one step of the previous release with the same step of this version.
 #pragma once
 
-#include <algorithm>
 #include <string>
 
 #include "e2e/compatibility/differential/observation.h"
@@ -17,14 +16,6 @@ struct Comparison {
   bool diverged = false;
 
   bool reports(const std::string& phrase) const { return any_contains(now.errors, phrase); }
-
-  /// Whether a stored job or a run of the scenario has the name that is this step's argument.
-  bool has_used_name() const {
-    return scenario.job(step.name) != nullptr ||
-           std::ranges::any_of(scenario.steps, [this](const Step& other) {
-             return other.is_run() && other.name == step.name;
-           });
-  }
 
   void allow_anything() {
     old = now;

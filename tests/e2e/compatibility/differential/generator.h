@@ -213,6 +213,8 @@ class Generator {
       if (chance(50)) step.settings.push_back(occurrence());
     } else if (chance(25)) {
       step.settings.push_back({"--resume"});
+    } else if (chance(30)) {
+      step.settings.push_back({"--acknowledge"});
     } else {
       step.settings.push_back({"--pause", pick({"1h", "1d", "inf"})});
       if (chance(30)) step.settings.push_back({"--note", "upgrade", form()});
