@@ -57,17 +57,6 @@ std::vector<ConfigLine> read_config(const std::string& path) {
     lines.push_back({.key = normalize_key(trim_spaces(line.substr(0, equals))),
                      .value = std::string(trim_spaces(line.substr(equals + 1))),
                      .location = location});
-
-    // Hosts that disagree on whether such a space is part of the prefix would have different locks.
-    const std::string_view raw = text.substr(text.find('=') + 1);
-    const std::string& value = lines.back().value;
-    const std::string spaces = std::string(raw).erase(raw.find(value), value.size());
-    if (lines.back().key == "prefix" &&
-        spaces.find_first_not_of(" \t\u00A0") != std::string::npos) {
-      fail(fmt::format("{}: prefix: the value begins or ends with unusual white space; remove it{}",
-                       location, kOnAllHosts),
-           config::kExitConfig);
-    }
   }
   return lines;
 }

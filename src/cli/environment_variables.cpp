@@ -86,11 +86,8 @@ void reject_empty_variables(const OptionValues& given, config::Action action,
     const std::string variable = option.variable();
     if (get_env(variable.c_str()) == nullptr) continue;
 
-    // Another configuration file can have another server or prefix.
-    fail(
-        fmt::format("{} is empty, and the default can weaken the lock; give the variable a value, "
-                    "or unset it{}",
-                    variable, option.has(kNotInFile) ? kOnAllHosts : ""));
+    fail(variable +
+         " is empty, and the default can weaken the lock; give the variable a value, or unset it");
   }
 }
 
@@ -106,8 +103,8 @@ std::vector<std::string> check_unknown_variables(char* const* environment, confi
     const std::string hint = suggest("--" + key, Origin::environment);
     const std::string reason = resemblance(key, hint, action);
     if (!value.empty() && !reason.empty() && !is_about_download(key, value)) {
-      fail(fmt::format("{}: unknown variable{}{} Rename or unset it{}", printable(name), reason,
-                       reason.ends_with('?') ? "" : ".", kOnAllHosts));
+      fail(fmt::format("{}: unknown variable{}{} Rename or unset it", printable(name), reason,
+                       reason.ends_with('?') ? "" : "."));
     }
     warnings.push_back(fmt::format("{}: unknown variable, ignored{}", printable(name), hint));
   }

@@ -20,6 +20,10 @@
 namespace redlock::cli {
 namespace {
 
+/// Ends an error for a line that still runs on other hosts, or at other times. The correction
+/// changes the ID, so a host with the old line could repeat the job.
+constexpr const char* kOnAllHosts = "; correct all hosts between two runs";
+
 template <class T>
 T value_or_fail(Result<T> result) {
   if (!result) fail("--schedule: " + result.error().message);
@@ -38,8 +42,8 @@ void reject_posix_zone(const std::string& zone) {
 
   fail(fmt::format(
       "--schedule: the zone '{}' would be read as a POSIX TZ string, whose sign is reversed (UTC+2 "
-      "is two hours behind UTC); use the name of an installed zone, such as Europe/Berlin{}",
-      zone, kOnAllHosts));
+      "is two hours behind UTC); use the name of an installed zone, such as Europe/Berlin",
+      zone));
 }
 
 /// Rejects a start that would be skipped only because the scheduler ignores TZ, as Debian's cron
@@ -88,8 +92,8 @@ void reject_period_as_id(const std::string& id) {
 
   fail(fmt::format(
       "--once-for: {0} is an ID and not a period, so the job would never run again after a "
-      "success; write --once-per {0} to repeat it, or an ID such as v{0}{1}",
-      id, kOnAllHosts));
+      "success; write --once-per {0} to repeat it, or an ID such as v{0}",
+      id));
 }
 
 void apply_schedule(Settings& settings, const std::string& text, config::GetEnv get_env,

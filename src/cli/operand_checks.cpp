@@ -127,8 +127,7 @@ bool is_intended_name(Launcher launcher, const CommandLine& line) {
 
 /// Fails with `problem`, which says what was parsed as NAME, and with the correct `form`.
 [[noreturn]] void reject_as_name(std::string_view problem, const char* form = "NAME -- COMMAND") {
-  fail(fmt::format("{}; write {}. If that changes the name, correct all hosts between two runs",
-                   problem, form));
+  fail(fmt::format("{}; write {}", problem, form));
 }
 
 /// Checks for a NAME that is a program that starts another, or a URL. Unrelated jobs would then
@@ -214,8 +213,7 @@ void check_schedule_quotes(const Settings& settings, const CommandLine& line,
       "--schedule: the expression ends after '{}'; put all of it in quotes, as in --schedule '{}'",
       *settings.schedule, longest);
   if (is_run) {
-    message += fmt::format(", or put -- after '{}' if that is NAME{}", line.name.value_or(""),
-                           kOnAllHosts);
+    message += fmt::format(", or put -- after '{}' if that is NAME", line.name.value_or(""));
   }
   fail(message);
 }
@@ -236,8 +234,8 @@ void check_secrets(const Settings& settings, const CommandLine& line) {
     if (!has_secret(value)) continue;
     fail(fmt::format(
         "{} contains a secret, which every client of the server could read; use a value without "
-        "it, and revoke the secret if a run has already stored it{}",
-        source, kOnAllHosts));
+        "it",
+        source));
   }
 }
 

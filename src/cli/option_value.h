@@ -15,10 +15,6 @@ namespace redlock::cli {
 /// Throws a UsageError, which parse_options() catches and returns.
 [[noreturn]] void fail(std::string message, int code = config::kExitUsage);
 
-/// Ends an error whose correction changes the name, prefix, server or ID of a job. A corrected host
-/// then no longer excludes those that still obey the mistake, as an earlier release does.
-inline constexpr const char* kOnAllHosts = "; correct all hosts between two runs";
-
 /// Where the value of an option comes from, in order of increasing precedence.
 enum class Origin { none, file, environment, command_line };
 

@@ -82,10 +82,8 @@ std::optional<std::string> url_for_connection_string(const OptionValue& value) {
     text += ", which is read instead of " + shown(sources.hidden_file);
   if (get_env("REDLOCK_RUN_REDIS") != nullptr) text += ", and REDLOCK_RUN_REDIS is empty";
 
-  fail(fmt::format(
-           "{}; use -r URL, or add 'redis = URL' to {}. If jobs have used 127.0.0.1 so far, "
-           "correct all hosts between two runs",
-           text, is_regular_file(sources.file) ? shown(sources.file) : "/etc/redlock-run.conf"),
+  fail(fmt::format("{}; use -r URL, or add 'redis = URL' to {}", text,
+                   is_regular_file(sources.file) ? shown(sources.file) : "/etc/redlock-run.conf"),
        config::kExitConfig);
 }
 
@@ -106,8 +104,7 @@ std::vector<OptionValue> split_urls(const std::vector<OptionValue>& values) {
 
     // Reject an empty value even beside others: with fewer servers, this host has another majority.
     const std::vector<std::string_view> words = split_words(value.text);
-    if (words.empty())
-      value.reject(fmt::format("the URL is missing; add it, or remove the setting{}", kOnAllHosts));
+    if (words.empty()) value.reject("the URL is missing; add it, or remove the setting");
     for (const std::string_view url : words)
       urls.push_back({std::string(url), value.origin, value.source});
   }

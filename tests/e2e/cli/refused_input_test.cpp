@@ -3,6 +3,7 @@
 #include <doctest/doctest.h>
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <cstdint>
 #include <cstdlib>
 #include <map>
@@ -58,6 +59,9 @@ struct Host {
     CHECK_MESSAGE(result.err.find('\n') + 1 == result.err.size(), result.err);
     CHECK_MESSAGE(!contains(result.err, kSecret), result.err);
     for (const std::string& part : parts) CHECK_MESSAGE(contains(result.err, part), result.err);
+    // No host can be running a line that the previous release refuses too.
+    const bool concerns_other_hosts = std::ranges::count(parts, kAllHosts) > 0;
+    CHECK_MESSAGE(contains(result.err, "all hosts") == concerns_other_hosts, result.err);
   }
 
   /// Expects status 0, the output `out`, and no message.
@@ -89,7 +93,7 @@ const Args kJob{"job", "--", "work"};
 
 TEST_CASE_FIXTURE(Host, "there is no default server") {
   dir.write("conf", "ttl = 1m\n");
-  const Args parts{"no server is named in " + dir.file("conf"), "'redis = URL'", kAllHosts};
+  const Args parts{"no server is named in " + dir.file("conf"), "'redis = URL'"};
 
   for (const Args& args :
        {kJob, Args{"--on-error", "run", "job", "--", "work"}, Args{"--pause", "1h", "job"},
@@ -125,8 +129,8 @@ TEST_CASE_FIXTURE(Host, "an empty server or configuration path is refused even b
   for (const Args& action : {kJob, Args{"--pause", "1h", "job"}}) {
     Args args{"-r", url, "--config", ""};
     args.insert(args.end(), action.begin(), action.end());
-    check_refused(args, {"--config: the path is empty", "/dev/null", kAllHosts});
-    check_refused(action, {"REDLOCK_RUN_CONFIG is empty", kAllHosts},
+    check_refused(args, {"--config: the path is empty", "/dev/null"});
+    check_refused(action, {"REDLOCK_RUN_CONFIG is empty"},
                   {{"REDLOCK_RUN_CONFIG", ""}, {"REDLOCK_RUN_REDIS", url}});
   }
 
@@ -134,12 +138,12 @@ TEST_CASE_FIXTURE(Host, "an empty server or configuration path is refused even b
   check_accepted(kJob, "work\n", {{"REDLOCK_RUN_REDIS", ""}});
 
   configure("redis =\n");
-  check_refused(kJob, {"conf:2: redis: the URL is missing", kAllHosts}, {}, 78);
+  check_refused(kJob, {"conf:2: redis: the URL is missing"}, {}, 78);
 }
 
 TEST_CASE_FIXTURE(Host, "an empty prefix is refused as a variable, and valid elsewhere") {
   const Variables empty{{"REDLOCK_RUN_PREFIX", ""}};
-  const Args parts{"REDLOCK_RUN_PREFIX is empty", "--prefix ''", kAllHosts};
+  const Args parts{"REDLOCK_RUN_PREFIX is empty", "--prefix ''"};
   check_refused(kJob, parts, empty);
   check_refused({"--pause", "1h", "job"}, parts, empty);
 
@@ -147,7 +151,6 @@ TEST_CASE_FIXTURE(Host, "an empty prefix is refused as a variable, and valid els
   configure("prefix =\n");
   check_accepted({"job", "-c", "echo $REDLOCK_KEY"}, "job\n");
 
-  // Treating the variable as unset would change the key, which was "job" in 1.4.18.
   configure("prefix = other:\n");
   check_refused(kJob, parts, empty);
 }
@@ -187,7 +190,7 @@ TEST_CASE_FIXTURE(Host, "the unit M is refused where minutes are more likely") {
 TEST_CASE_FIXTURE(Host, "a period is refused as the ID of a run") {
   for (const std::string id : {"1h", "30m", "1h30m", "1d", "1week", "1d12h30m"}) {
     check_refused({"--once-for", id, "job", "--", "work"},
-                  {"is an ID and not a period", "--once-per " + id, kAllHosts});
+                  {"is an ID and not a period", "--once-per " + id});
   }
 
   for (const char* id : {"1.4d", "v1d", "1234567d", "000012d", "7d04d9d", "1d0002d", "5s3h", "42",
@@ -207,9 +210,9 @@ TEST_CASE_FIXTURE(Host, "two different schedules or IDs are refused") {
 
 TEST_CASE_FIXTURE(Host, "a schedule without quotes or with an offset as its zone is refused") {
   check_refused({"--schedule", "Mon", "02:30", "work"},
-                {"the expression ends after 'Mon'", "--schedule 'Mon 02:30'", kAllHosts});
+                {"the expression ends after 'Mon'", "--schedule 'Mon 02:30'"});
   check_refused({"--schedule", "04:30 UTC+2", "job", "--", "work"},
-                {"POSIX TZ string, whose sign is reversed", "Europe/Berlin", kAllHosts});
+                {"POSIX TZ string, whose sign is reversed", "Europe/Berlin"});
 
   check_accepted({"--schedule", "04:30 Europe/Berlin", "job", "--", "work"}, "work\n");
 }
@@ -218,11 +221,11 @@ TEST_CASE_FIXTURE(Host, "a command line without NAME is refused") {
   for (const Args& args : {Args{"rclone", "sync", "a", "b"}, Args{"--", "rclone", "sync", "a", "b"},
                            Args{dir.file("rclone"), "sync", "a", "b"}, Args{"nice", "work"},
                            Args{"nice", "./work"}, Args{"bash", "-c", "work"}, Args{"sleep", "1"}})
-    check_refused(args, {"is NAME missing?", "write NAME -- COMMAND", kAllHosts});
+    check_refused(args, {"is NAME missing?", "write NAME -- COMMAND"});
 
   for (const Args& args : {Args{"APP_KEY=" + kSecret, "work"}, Args{"APP_KEY=" + kSecret, "./work"},
                            Args{"APP_KEY=" + kSecret, "-v"}, Args{"APP_KEY=" + kSecret}})
-    check_refused(args, {"is NAME missing?", "'APP_KEY=...'", "NAME -- env", kAllHosts});
+    check_refused(args, {"is NAME missing?", "'APP_KEY=...'", "NAME -- env"});
 }
 
 TEST_CASE_FIXTURE(Host, "a NAME that is also a program or an assignment is valid in other lines") {
@@ -244,7 +247,7 @@ TEST_CASE_FIXTURE(Host, "a secret is neither stored nor shown") {
   const std::string assignment = "PGPASSWORD=" + kSecret;
 
   check_refused({assignment, "./work"}, {"is NAME missing?"});
-  check_refused({assignment, "--", "work"}, {"NAME contains a secret", kAllHosts});
+  check_refused({assignment, "--", "work"}, {"NAME contains a secret"});
   check_refused({"--once-for", url, "job", "--", "work"}, {"--once-for contains a secret"});
   for (const std::string& with_token : {"https://" + kSecret + std::string(33, 'a') + "@host/app",
                                         "https://host/app?token=" + kSecret})
@@ -282,8 +285,7 @@ TEST_CASE_FIXTURE(Host, "a blank -c string is refused, and leaves the attempt to
 TEST_CASE_FIXTURE(Host, "a variable that resembles an option stops what the option would affect") {
   add_scheduled_job();
   const Variables prefix{{"REDLOCK_RUN_PREFX", "a:"}};
-  const Args parts{phrase::kUnknownVariable, phrase::kDidYouMean + "REDLOCK_RUN_PREFIX?",
-                   kAllHosts};
+  const Args parts{phrase::kUnknownVariable, phrase::kDidYouMean + "REDLOCK_RUN_PREFIX?"};
   check_refused(kJob, parts, prefix);
   check_refused({"--pause", "1h", "job"}, parts, prefix);
   check_refused(kJob, {phrase::kUnknownVariable}, {{"REDLOCK_RUN_PASWORD", kSecret}});
@@ -302,7 +304,7 @@ TEST_CASE_FIXTURE(Host, "a variable that resembles an option stops what the opti
 
 TEST_CASE_FIXTURE(Host, "the variables of an image or a Kubernetes Service never stop a job") {
   check_accepted(kJob, "work\n",
-                 {{"REDLOCK_RUN_VERSION", "1.4.18"},
+                 {{"REDLOCK_RUN_VERSION", "2.0.0"},
                   {"REDLOCK_RUN_SHA256", "5f3a"},
                   {"REDLOCK_RUN_URL", "https://example.com/redlock-run.tar.gz"},
                   {"REDLOCK_RUN_PREFX", ""},

@@ -127,12 +127,9 @@ TEST_CASE_FIXTURE(Fixture, "a file name may contain #, and a prefix a Unicode da
   CHECK(options("prefix = a\xE2\x80\x93z:\n").lock.prefix == "a\xE2\x80\x93z:");
 }
 
-TEST_CASE_FIXTURE(Fixture, "white space that could be part of a prefix is refused, not trimmed") {
+TEST_CASE_FIXTURE(Fixture, "white space around a prefix is trimmed, and within it is kept") {
   CHECK(options("prefix =\u00A0a\u3000b:\u00A0\t\r\n").lock.prefix == "a\u3000b:");
-
-  for (const char* const line : {"prefix =\u3000app:", "prefix = app:\u202F", "prefix = \f"})
-    CHECK(test::contains(usage_error(line),
-                         ":1: prefix: the value begins or ends with unusual white"));
+  CHECK(options("prefix =\u3000app:\u202F\n").lock.prefix == "app:");
 }
 
 TEST_CASE_FIXTURE(Fixture, "the command line overrides the environment, which overrides the file") {
