@@ -142,18 +142,31 @@ std::string_view leading_word(std::string_view text) {
   return {text.begin(), std::ranges::find_if_not(text, is_part)};
 }
 
-/// Matches an access token in a URL: "://TOKEN@", if that is too long for a user name, or a query
-/// parameter such as "?token=" or "&access_token=".
-std::optional<std::string_view> match_url_token(std::string_view text) {
-  constexpr std::size_t kMinTokenSize = 32;
-  if (text.starts_with(kSchemeEnd)) {
-    text.remove_prefix(kSchemeEnd.size());
-    const std::string_view user = leading_word(text);
-    if (user.size() < kMinTokenSize || !text.substr(user.size()).starts_with('@'))
-      return std::nullopt;
-    return user;
-  }
+/// Whether `user`, a view into `text` that follows "://", is the container in a URL of Azure
+/// Storage, such as abfss://CONTAINER@ACCOUNT/PATH. Its name can be as long as a token.
+bool is_storage_container(std::string_view text, std::string_view user) {
+  const std::string_view before(text.data(), user.data() - kSchemeEnd.size());
+  const auto is_in_scheme = [](char c) { return is_letter(c) || is_digit(c); };
+  const auto start = std::find_if_not(before.rbegin(), before.rend(), is_in_scheme).base();
 
+  return in_comma_list(ascii_lower({start, before.end()}), "abfs,abfss,wasb,wasbs") &&
+         user.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-") == kNone;
+}
+
+/// Matches "://TOKEN@", if that is too long for a user name. `rest` is a suffix of `text`.
+std::optional<std::string_view> match_token_as_user(std::string_view text, std::string_view rest) {
+  constexpr std::size_t kMinTokenSize = 32;
+  if (!rest.starts_with(kSchemeEnd)) return std::nullopt;
+  rest.remove_prefix(kSchemeEnd.size());
+
+  const std::string_view user = leading_word(rest);
+  const bool is_long = user.size() >= kMinTokenSize && rest.substr(user.size()).starts_with('@');
+  if (!is_long || is_storage_container(text, user)) return std::nullopt;
+  return user;
+}
+
+/// Matches a query parameter such as "?token=" or "&access_token=".
+std::optional<std::string_view> match_token_parameter(std::string_view text) {
   if (text.front() != '?' && text.front() != '&') return std::nullopt;
   const std::string_view name = leading_word(text.substr(1));
   text.remove_prefix(1 + name.size());
@@ -189,11 +202,12 @@ std::vector<std::string_view> find_all(std::string_view text, const Match& match
 
 std::vector<std::string_view> find_secrets(std::string_view text) {
   LastAtSign last_at;
-  return find_all(text, [&last_at](std::string_view rest) -> std::optional<std::string_view> {
+  return find_all(text, [&](std::string_view rest) -> std::optional<std::string_view> {
     std::optional<std::string_view> secret = match_user_info(rest, last_at);
     if (secret && ends_after_host(rest, *secret)) return std::nullopt;
     if (!secret) secret = match_password_value(rest);
-    if (!secret) secret = match_url_token(rest);
+    if (!secret) secret = match_token_as_user(text, rest);
+    if (!secret) secret = match_token_parameter(rest);
     if (!secret) secret = match_pem_block(rest);
 
     if (secret == "" || secret == "PASSWORD") return std::nullopt;

@@ -261,6 +261,14 @@ TEST_CASE_FIXTURE(Host, "a secret is neither stored nor shown") {
   CHECK(!exists(dir.file("result")));
 }
 
+TEST_CASE_FIXTURE(Host, "a URL of Azure Storage with a long container is a valid name and ID") {
+  for (const std::string scheme : {"wasbs", "abfss"}) {
+    const std::string url = scheme + "://insights-logs-networksecuritygroupflowevent@account/x";
+    check_accepted({url, "--", "work"}, "work\n");
+    check_accepted({"--once-for", url, "job", "--", "work"}, "work\n");
+  }
+}
+
 TEST_CASE_FIXTURE(Host, "a job whose name has a secret can still be inspected and retired") {
   const std::string name = "PGPASSWORD=" + kSecret;
   server.set_px("lock:" + name, "0123456789abcdef0123456789abcdef.1@web1:1:1+", 600'000);

@@ -94,6 +94,19 @@ TEST_CASE("an access token in a URL is a secret, but a user name is not") {
     CHECK_MESSAGE(!has_secret(text), text);
 }
 
+TEST_CASE("the container in a URL of Azure Storage is not a token") {
+  const std::string container = "insights-logs-networksecuritygroupflowevent";
+  for (const std::string start : {"wasb", "wasbs", "abfs", "abfss", "ABFSS", "copy:abfss"})
+    CHECK_MESSAGE(!has_secret(start + "://" + container + "@account/x"), start);
+
+  for (const std::string& text :
+       {"https://" + container + "@account/x", "myabfss://" + container + "@account/x",
+        "://" + container + "@account/x", "abfss://" + container + ":key@account/x",
+        "abfss://" + container + "@account/x?sas_token=Z9",
+        "abfss://ghp_" + std::string(36, 'Z') + "@account/x"})
+    CHECK_MESSAGE(has_secret(text), text);
+}
+
 TEST_CASE("mask_secrets keeps text without a secret") {
   for (const char* text :
        {"", "ssh://git@host", "unix://app@/run/redis", "redis+unix://app@/run/redis",
