@@ -4,7 +4,6 @@
 
 #include <utility>
 
-#include "base/duration.h"
 #include "base/secrets.h"
 #include "base/text.h"
 #include "base/wall_time.h"
@@ -19,10 +18,6 @@
 
 namespace redlock::cli {
 namespace {
-
-/// Ends an error for a line that still runs on other hosts, or at other times. The correction
-/// changes the ID, so a host with the old line could repeat the job.
-constexpr const char* kOnAllHosts = "; correct all hosts between two runs";
 
 template <class T>
 T value_or_fail(Result<T> result) {
@@ -69,31 +64,6 @@ void reject_start_in_system_zone(const schedule::Expression& expression,
       "run would be skipped; if the scheduler ignores TZ, as Debian's cron does, set "
       "CRON_TZ=/etc/localtime{}",
       kOnAllHosts));
-}
-
-/// Whether each unit in the valid `duration` is shorter than the one before, as in `1h30m`.
-bool has_descending_units(const std::string& duration) {
-  Duration previous = Duration::infinite();
-  for (const std::string_view name : split_words(duration, "0123456789. \t")) {
-    const Duration unit = parse_duration(fmt::format("1{}", name)).value_or(previous);
-    if (unit >= std::exchange(previous, unit)) return false;
-  }
-  return true;
-}
-
-/// Rejects an ID that a person would type as the value of --once-per, with which the job would run
-/// only once. A short hash exceeds the longest period (`1234567d`), has leading zeros (`000012d`),
-/// or repeats its unit (`7d04d9d`). A version has a dot (`1.4d`).
-void reject_period_as_id(const std::string& id) {
-  const Duration period = parse_duration(id).value_or(Duration::infinite());
-  if (period > core::kMaxTtl || !is_letter(id.back())) return;
-  if (id.starts_with("00") || id.find('.') != std::string::npos || !has_descending_units(id))
-    return;
-
-  fail(fmt::format(
-      "--once-for: {0} is an ID and not a period, so the job would never run again after a "
-      "success; write --once-per {0} to repeat it, or an ID such as v{0}",
-      id));
 }
 
 void apply_schedule(Settings& settings, const std::string& text, config::GetEnv get_env,
@@ -168,7 +138,7 @@ void resolve_occurrence(Settings& settings, config::GetEnv get_env, WallTime now
   occurrence.max_delay = settings.max_delay.value_or(Duration::infinite());
   occurrence.may_poll = settings.max_delay || occurrence.max_starts != 1;
   if (settings.schedule) apply_schedule(settings, *settings.schedule, get_env, now);
-  if (!settings.schedule && settings.action == run) reject_period_as_id(occurrence.id);
+  if (!settings.schedule && settings.action == run) reject_constant_id(occurrence.id);
 }
 
 }  // namespace redlock::cli

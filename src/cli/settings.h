@@ -56,6 +56,10 @@ void resolve_servers(Settings& settings, config::GetEnv get_env);
 /// Completes `settings.lock.occurrence`. Calls fail() for invalid input.
 void resolve_occurrence(Settings& settings, config::GetEnv get_env, WallTime now);
 
+/// Calls fail() if `id`, the value of --once-for, is a period or an unexpanded variable. It would
+/// be the same for every run, so all runs after the first success would skip their work.
+void reject_constant_id(const std::string& id);
+
 /// Sets the timing and the minimum uptime; the servers and the occurrence must be resolved. Calls
 /// fail() if the options do not fit into the TTL, and names a TTL into which they do.
 void resolve_timing(Settings& settings, config::GetEnv get_env);

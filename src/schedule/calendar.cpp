@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <array>
 #include <optional>
 #include <span>
@@ -241,6 +242,12 @@ Result<ParsedSchedule> parse_calendar(std::string_view text) {
   const Result<Expression> expression = parse_words(words);
   if (!expression) return expression.error();
   return ParsedSchedule{expression.value(), std::move(zone)};
+}
+
+bool is_calendar_keyword(std::string_view text) {
+  const std::string word = ascii_lower(text);
+  return std::ranges::any_of(kKeywords,
+                             [&word](const auto& row) { return in_comma_list(word, row.first); });
 }
 
 }  // namespace redlock::schedule

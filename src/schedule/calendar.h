@@ -13,4 +13,7 @@ namespace redlock::schedule {
 /// recurs forever and on whole minutes.
 Result<ParsedSchedule> parse_calendar(std::string_view text);
 
+/// Whether `text` is a keyword such as `daily`, in any case.
+bool is_calendar_keyword(std::string_view text);
+
 }  // namespace redlock::schedule

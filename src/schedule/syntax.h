@@ -19,6 +19,10 @@ struct ParsedSchedule {
 /// syntax that the text resembles, and does not name the option.
 Result<ParsedSchedule> parse_schedule(std::string_view text);
 
+/// Whether `text` is a schedule that consists of one word for its period, such as `daily` or
+/// `@daily`.
+bool is_period_keyword(std::string_view text);
+
 enum class Comparison { same_times, different_times, unknown };
 
 /// Compares two stored expressions by their civil times. The result is `unknown` if the texts

@@ -93,7 +93,7 @@ TEST_CASE("a repeated schedule or ID is rejected unless all its values are the s
   check_error_hint({"--once-for", "a", "--once-for", "b", "--once-for=b", "job", "true"},
                    "--once-for: the option is repeated");
   for (const char* const option : {"--schedule", "--once-for"}) {
-    CHECK(accepted_config({option, "@daily", option, "@daily", "job", "true"}).warnings.empty());
+    CHECK(accepted_config({option, "02:30", option, "02:30", "job", "true"}).warnings.empty());
   }
 }
 

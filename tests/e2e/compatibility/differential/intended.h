@@ -18,7 +18,15 @@ struct Intended {
 };
 
 inline std::vector<Intended> intended_differences() {
-  return {};
+  return {
+      {"a period or an unexpanded variable as the ID of a run is a usage error",
+       [](Comparison& c) {
+         if (c.step.is_run() && c.step.has_value("--once-for", {"daily", "$VERSION"}) &&
+             c.now.status == exit_with(64) && c.reports("would never run again"))
+           c.allow_anything();
+       },
+       {.steps = {{{{"--once-for", "daily"}}, "job", {"./job"}}}}},
+  };
 }
 
 }  // namespace redlock::test::differential
