@@ -35,10 +35,13 @@ bool is_first_cron_field(const std::string& text) {
 void reject_posix_zone(const std::string& zone) {
   if (!schedule::is_posix_tz(zone) || schedule::read_zone_file(schedule::zone_path(zone))) return;
 
-  fail(fmt::format(
-      "--schedule: the zone '{}' would be read as a POSIX TZ string, whose sign is reversed (UTC+2 "
-      "is two hours behind UTC); use the name of an installed zone, such as Europe/Berlin",
-      zone));
+  // Without the dates of daylight saving time, it was probably meant as an offset from UTC.
+  const bool has_dates = zone.find(',') != std::string::npos;
+  fail(
+      fmt::format("--schedule: the zone '{}' is a POSIX TZ string{}; use the name of an installed "
+                  "zone, such as "
+                  "Europe/Berlin, or move the string to CRON_TZ",
+                  zone, has_dates ? "" : ", in which a positive offset is behind UTC"));
 }
 
 /// Rejects a start that would be skipped only because the scheduler ignores TZ, as Debian's cron
@@ -62,7 +65,7 @@ void reject_start_in_system_zone(const schedule::Expression& expression,
   fail(fmt::format(
       "--schedule: this is a scheduled time in the system's zone, but not in that of TZ, so the "
       "run would be skipped; if the scheduler ignores TZ, as Debian's cron does, set "
-      "CRON_TZ=/etc/localtime{}",
+      "CRON_TZ=/etc/localtime for this job (in a crontab, before redlock-run on the job's line){}",
       kOnAllHosts));
 }
 

@@ -234,9 +234,17 @@ TEST_CASE_FIXTURE(Host, "a schedule without quotes or with an offset as its zone
   check_refused({"--schedule", "Mon", "02:30", "work"},
                 {"the expression ends after 'Mon'", "--schedule 'Mon 02:30'"});
   check_refused({"--schedule", "04:30 UTC+2", "job", "--", "work"},
-                {"POSIX TZ string, whose sign is reversed", "Europe/Berlin"});
+                {"POSIX TZ string, in which a positive offset is behind UTC", "Europe/Berlin"});
 
   check_accepted({"--schedule", "04:30 Europe/Berlin", "job", "--", "work"}, "work\n");
+}
+
+TEST_CASE_FIXTURE(Host, "a POSIX TZ rule is refused in a schedule, and valid in CRON_TZ") {
+  const std::string rule = "CET-1CEST,M3.5.0,M10.5.0/3";
+  check_refused({"--schedule", "04:30 " + rule, "job", "--", "work"},
+                {"'" + rule + "' is a POSIX TZ string; ", "move the string to CRON_TZ"});
+
+  check_accepted({"--schedule", "04:30", "job", "--", "work"}, "work\n", {{"CRON_TZ", rule}});
 }
 
 TEST_CASE_FIXTURE(Host, "a command line without NAME is refused") {
@@ -441,7 +449,9 @@ const Args kHourly{"--schedule", "0 9-17 * * *"};
 TEST_CASE_FIXTURE(OtherZone, "a start that TZ would make a repeat is refused") {
   CHECK(start_at(kOfficeHours, kHourly) == "rEEEErrrr");
   CHECK_MESSAGE(contains(error, "not in that of TZ"), error);
-  CHECK_MESSAGE(contains(error, "set CRON_TZ=/etc/localtime; " + kAllHosts), error);
+  CHECK_MESSAGE(contains(error, "set CRON_TZ=/etc/localtime for this job"), error);
+  CHECK_MESSAGE(contains(error, "before redlock-run on the job's line"), error);
+  CHECK_MESSAGE(contains(error, kAllHosts), error);
 }
 
 TEST_CASE_FIXTURE(OtherZone, "the advised CRON_TZ makes every start run") {
