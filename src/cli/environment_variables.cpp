@@ -1,8 +1,10 @@
 // Option values from the REDLOCK_RUN_* variables.
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <string_view>
+#include <utility>
 
 #include "base/printable.h"
 #include "base/text.h"
@@ -56,13 +58,21 @@ bool is_about_download(std::string_view key, std::string_view value) {
 /// setting of `action`; otherwise empty. `hint` is the result of suggest().
 std::string resemblance(const std::string& key, const std::string& hint, config::Action action) {
   // Without a similar option, any hint is about a setting such as the host or the password.
-  const std::vector<const Option*> similar = similar_options(key);
+  std::vector<const Option*> similar = similar_options(key);
   if (similar.empty()) return hint;
 
-  const auto used =
-      std::ranges::find_if(similar, [action](const Option* one) { return one->affects(action); });
-  if (used == similar.end()) return {};
-  return hint.empty() ? "; it resembles " + (*used)->name() : hint;
+  std::erase_if(similar, [action](const Option* one) { return !one->affects(action); });
+  if (similar.empty()) return {};
+  if (!hint.empty()) return hint;
+
+  // `key` can abbreviate several options. The shortest is the closest, so it comes first.
+  std::ranges::sort(similar, {},
+                    [](const Option* one) { return std::pair(one->key().size(), one); });
+  std::vector<std::string> names;
+  names.reserve(similar.size());
+  for (const Option* one : similar)
+    names.push_back(one->is_presettable() ? one->variable() : one->name());
+  return fmt::format("; it resembles {}", fmt::join(names, " or "));
 }
 
 }  // namespace

@@ -333,6 +333,10 @@ TEST_CASE_FIXTURE(Host, "a variable that resembles an option stops what the opti
   check_administration(delay);
   check_administration({{"REDLOCK_RUN_MAX_RUM", "10m"}});
   check_refused(kJob, {"it resembles --max-delay"}, {{"REDLOCK_RUN_MAXDELAY", "10m"}});
+  check_refused(kJob, {"it resembles REDLOCK_RUN_CONFIG or "}, {{"REDLOCK_RUN_CONF", "/x"}});
+  check_refused({"--list"}, {"it resembles REDLOCK_RUN_CONFIG."}, {{"REDLOCK_RUN_CONF", "/x"}});
+  check_refused(kJob, {"REDLOCK_RUN_MIN_HOLD or REDLOCK_RUN_MIN_UPTIME"},
+                {{"REDLOCK_RUN_MIN", "1m"}});
 
   // Without the ID, --forget would delete the whole job.
   const Variables id{{"REDLOCK_RUN_ONCE_FOR", "v1"}};
