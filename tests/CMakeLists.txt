@@ -202,7 +202,7 @@ foreach(server redis-7 redis-8 valkey-8)
     continue()
   endif()
   foreach(name lua_lock_scripts lua_wait_queue client_errors lua_vs_simulator quorum tls sentinel cluster lock_release
-      occurrences_on_each_deployment pause server_changes)
+      denied_keys occurrences_on_each_deployment pause server_changes)
     add_test(NAME ${server}.${name} COMMAND e2e --source-file=*/e2e/*/${name}_test.cpp)
     set_tests_properties(${server}.${name} PROPERTIES LABELS servers TIMEOUT ${timeout}
       ENVIRONMENT "RR_REDIS_SERVER=${program}" FAIL_REGULAR_EXPRESSION "test cases: +0 ")

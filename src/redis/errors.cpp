@@ -339,7 +339,7 @@ bool is_unspecified_denial(std::string_view error) {
 
 bool is_key_denied(std::string_view error) {
   if (is_unspecified_denial(error)) return true;
-  return error.starts_with("NOPERM") && denies_access_to(error, " key");
+  return is_denied_by_acl(error) && denies_access_to(error, " key");
 }
 
 bool denies_access_to(std::string_view error, std::string_view noun) {

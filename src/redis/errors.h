@@ -122,7 +122,8 @@ bool is_denied_by_acl(std::string_view error);
 /// Whether `error` is Dragonfly's ACL error, which does not say what was denied.
 bool is_unspecified_denial(std::string_view error);
 /// Whether `error` says that the ACL denies a key of the request, or is Dragonfly's ACL error,
-/// which may mean that. Redis has then executed nothing; Dragonfly ran up to the denied command.
+/// which may mean that. A script may have run up to the denied command: on Dragonfly, or if one ACL
+/// selector allows EVAL with the key, but none allows that command with it.
 bool is_key_denied(std::string_view error);
 /// Whether the ACL error `error` is about a `noun`, which is " key" or " channel".
 bool denies_access_to(std::string_view error, std::string_view noun);

@@ -27,14 +27,28 @@ void deny(RedisServer& server, const std::string& denied) {
   REQUIRE(server.command(command).text == "OK");
 }
 
-/// Runs the ACL SETUSER command that `message` advises.
-void follow_advice(RedisServer& server, const std::string& message) {
+/// Like deny(), but EVAL may use all keys, so that only the commands of a script are denied.
+void deny_in_scripts(RedisServer& server, const std::string& denied) {
+  std::string selector = "(+@all allchannels";
+  for (const std::string& rule : kKeyRules) {
+    if (!contains(rule, denied)) selector += " " + rule;
+  }
+  const Args command{"ACL", "SETUSER", "cron", "reset", "on", ">pw", "+eval", "~*", selector + ")"};
+  REQUIRE(server.command(command).text == "OK");
+}
+
+/// The ACL rules that `message` advises.
+std::string advised_rules(const std::string& message) {
   CAPTURE(message);
   const std::string before = "a run needs all keys of its job: grant the user ";
   REQUIRE(contains(message, before));
   const std::size_t begin = message.find(before) + before.size();
-  const std::string rules = message.substr(begin, message.find(" with ACL SETUSER") - begin);
+  return message.substr(begin, message.find(" with ACL SETUSER") - begin);
+}
 
+/// Runs the ACL SETUSER command that `message` advises.
+void follow_advice(RedisServer& server, const std::string& message) {
+  const std::string rules = advised_rules(message);
   Args command{"ACL", "SETUSER", "cron"};
   for (const std::string_view rule : split_words(rules)) command.emplace_back(rule);
   REQUIRE(server.command(command).text == "OK");
@@ -59,6 +73,39 @@ TEST_CASE("a run with a denied key exits with 77, uses no attempt, and names the
     CHECK_EXIT(once.run(), exit_with(0));
     CHECK(job.starts() == "a;");
   }
+}
+
+TEST_CASE("a key that only an ACL selector denies is a denied key too") {
+  for (const std::string denied :
+       {":history", ":pause", ":archive", ":once", "}:fence", "~lock:"}) {
+    CAPTURE(denied);
+    RedisServer server;
+    deny_in_scripts(server, denied);
+    const OnceJob job(Args{"-r", server.url("cron:pw")});
+
+    const Launch once = job.launch({"--on-error", "run", "--once-for", "a", "--attempts", "1"});
+    const ProcessResult result = once.run();
+    CHECK_EXIT(result, exit_with(77));
+    CHECK(job.starts() == "");
+    CHECK(server.keys().empty());
+
+    CHECK_MESSAGE(contains(result.err, "in the selector with its commands"), result.err);
+    const std::string selector = "(+@all " + advised_rules(result.err) + ")";
+    REQUIRE(server.command({"ACL", "SETUSER", "cron", selector}).text == "OK");
+    CHECK_EXIT(once.run(), exit_with(0));
+    CHECK(job.starts() == "a;");
+  }
+}
+
+TEST_CASE("--on-error run does not start a paused job if a selector lacks the pause key") {
+  RedisServer server;
+  deny_in_scripts(server, ":pause");
+  CHECK_EXIT(redlock(server, {"--pause", "1h", "job"}).run(), exit_with(0));
+
+  const ProcessResult result =
+      redlock({"-r", server.url("cron:pw"), "--on-error", "run", "job", "--", "echo", "ran"}).run();
+  CHECK_EXIT(result, exit_with(77));
+  CHECK_SAFETY(result.out == "");
 }
 
 TEST_CASE("a run without an occurrence needs the pause and the history, but no other key") {
@@ -114,6 +161,12 @@ TEST_CASE("--on-error run does not start a job whose quorum a denied key prevent
 }
 
 TEST_CASE("a key that is denied during the run does not keep the lock or lose the success") {
+  auto* revoke = &deny;
+  SUBCASE("for the request") {}
+  SUBCASE("only in the script") {
+    revoke = &deny_in_scripts;
+  }
+
   for (const std::string denied : {":history", ":pause", ":archive", ":waiters"}) {
     CAPTURE(denied);
     RedisServer server;
@@ -121,12 +174,12 @@ TEST_CASE("a key that is denied during the run does not keep the lock or lose th
     const OnceJob job(Args{"-r", server.url("cron:pw")});
     Run run = job.hold({"--ttl", "1h", "--once-for", "a"});
 
-    deny(server, denied);
+    revoke(server, denied);
     job.finish();
     CHECK_EXIT(run.wait(), exit_with(0));
     CHECK(!server.exists(kJobKey));
 
-    deny(server, "nothing");
+    revoke(server, "nothing");
     CHECK_EXIT(job.run("a"), exit_with(0));
     CHECK(job.starts() == "a;");
   }

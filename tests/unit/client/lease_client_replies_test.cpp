@@ -141,7 +141,10 @@ TEST_CASE("error replies are classified identically for every kind of request") 
       CHECK(result.outcome.reason.find("0123") == std::string::npos);
       // Once for each HistoryKey.
       const bool falls_back = row.text.starts_with("CROSSSLOT") && kind != RequestKind::renew;
-      CHECK(result.commands == (falls_back ? 3 : 1));
+      // A release is repeated without the denied key, so that it still frees the lock.
+      const bool omits_key =
+          row.text.find("can't access") != std::string::npos && kind == RequestKind::release;
+      CHECK(result.commands == (falls_back ? 3 : omits_key ? 2 : 1));
     }
   }
 }
