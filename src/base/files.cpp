@@ -48,6 +48,12 @@ std::string absolute_path(const std::string& path) {
   return error ? path : absolute.string();
 }
 
+bool begins_with_directory(const std::string& path) {
+  const std::size_t end = path.find('/', path.find_first_not_of('/'));
+  std::error_code ignored;
+  return std::filesystem::is_directory(path.substr(0, end), ignored);
+}
+
 const char* expansion_hint(const std::string& path) {
   for (std::string_view rest = path; rest.find('/') != std::string_view::npos || rest == "~";) {
     const std::string_view name = take_field(rest, "/");

@@ -25,6 +25,9 @@ std::string current_directory();
 /// Resolves `path` against the working directory; returns it unchanged if that is unknown.
 std::string absolute_path(const std::string& path);
 
+/// Whether the first name in `path`, such as `etc` in `/etc/a/b`, is a directory that exists.
+bool begins_with_directory(const std::string& path);
+
 /// The end of an error message about `path`, if it has a missing directory that a shell would have
 /// expanded, such as `~` or `$HOME`; otherwise "". `path` may be a result of absolute_path().
 const char* expansion_hint(const std::string& path);

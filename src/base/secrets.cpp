@@ -253,37 +253,6 @@ std::string mask_parts(std::string_view text, const std::vector<std::string_view
   return masked.append(text);
 }
 
-/// Whether `text` seems to be base64 or hexadecimal: it has a long word with a digit, and is
-/// neither an absolute path nor a name with an extension.
-bool resembles_encoded_key(std::string_view text) {
-  if (text.starts_with('/') || has_any_of(text, ".")) return false;
-
-  constexpr std::size_t kMinWordSize = 20;
-  const std::string_view directory = text.substr(0, text.rfind('/') + 1);  // kNone + 1 is 0
-  const bool may_be_url = has_any_of(text, ":");
-  return std::ranges::any_of(split_words(text, "/-_ "), [&](std::string_view word) {
-    if (word.size() < kMinWordSize || std::ranges::none_of(word, is_digit)) return false;
-
-    // In a URL that mask_secrets() keeps, such as unix://KEY@/run/redis, KEY is not a directory.
-    if (may_be_url && has_any_of(word, "@")) return true;
-
-    // A hash can name a directory. Only base64 also has a '/', but that mixes upper and lower case.
-    const bool is_in_directory = word.data() < directory.data() + directory.size();
-    return !is_in_directory || (word != ascii_lower(word) && word != ascii_upper(word));
-  });
-}
-
-/// Whether `text` starts like a JSON object, and not with a placeholder as in `{{workdir}}/file`.
-bool resembles_json(std::string_view text) {
-  if (!text.starts_with('{')) return false;
-
-  const std::string_view name = text.substr(0, text.find('}'));
-  const std::string_view rest = text.substr(name.size());
-  const bool is_placeholder = rest.starts_with("}/") || rest.starts_with("}.") ||
-                              (name.starts_with("{{") && rest.starts_with("}}"));
-  return !is_placeholder || has_any_of(name, ":");
-}
-
 }  // namespace
 
 std::vector<std::string_view> find_url_passwords(std::string_view text) {
@@ -302,23 +271,6 @@ std::string mask_secrets(std::string_view text) {
 
 bool has_secret(std::string_view text) {
   return !find_secrets(text).empty();
-}
-
-bool resembles_file_content(std::string_view value) {
-  const bool has_several_lines = split_words(value, "\r\n").size() > 1;
-  const bool is_setting = has_any_of(value, "=") && has_any_of(value, " ");
-  return has_several_lines || is_setting || resembles_json(value) || has_secret(value) ||
-         resembles_encoded_key(value);
-}
-
-bool resembles_path(std::string_view value) {
-  if (resembles_file_content(value)) return false;
-  if (in_comma_list(value.substr(0, value.find('/')), ",.,..,~")) return true;
-  if (has_any_of(value, "/") && has_any_of(value, ".")) return true;
-
-  // A generated password has digits or upper case.
-  const bool is_lower_case = ascii_lower(value) == value;
-  return is_lower_case && (has_any_of(value, "/.") || std::ranges::none_of(value, is_digit));
 }
 
 }  // namespace redlock

@@ -27,11 +27,4 @@ std::string mask_secrets(std::string_view text);
 /// count, because it may be a user name.
 bool has_secret(std::string_view text);
 
-/// Whether `value`, which should name a file, seems to be the content of a key, a certificate or a
-/// configuration file instead, possibly in base64. CI systems pass secrets in that way.
-bool resembles_file_content(std::string_view value);
-
-/// Whether `value`, which should name a password file, seems to be a path and not the password.
-bool resembles_path(std::string_view value);
-
 }  // namespace redlock

@@ -8,7 +8,7 @@
 #include <cstring>
 
 #include "base/duration.h"
-#include "base/secrets.h"
+#include "base/files.h"
 #include "base/text.h"
 #include "cli/options.h"
 #include "os/signals.h"
@@ -29,14 +29,17 @@ std::string OptionValue::invalid(std::string_view kind) const {
   return fmt::format("invalid {} '{}'", kind, text);
 }
 
-void OptionValue::reject_file_content() const {
-  if (!resembles_file_content(text) || ::access(text.c_str(), F_OK) == 0) return;
+void OptionValue::reject_unless_path() const {
+  if (text.empty() || begins_with_directory(text) || ::access(text.c_str(), F_OK) == 0) return;
 
   // A name that is too long does not exist either.
   const int error = errno == ENAMETOOLONG ? ENOENT : errno;
-  fail(fmt::format("{}: {}; the value is not shown, because it may be the content of a file; it "
-                   "must name a file, so correct the path, or write the content to one",
-                   source, std::strerror(error)),
+  const std::string_view hint = expansion_hint(text);
+  fail(fmt::format("{}: {}; the value is not shown, because it may be a secret{}", source,
+                   std::strerror(error),
+                   hint.empty()
+                       ? "; correct the path, or write the secret to a file and pass its path"
+                       : hint),
        config::kExitConfig);
 }
 

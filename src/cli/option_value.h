@@ -36,9 +36,10 @@ struct OptionValue {
   /// The start of a reason: "invalid KIND 'TEXT'". Text from the file is omitted, because
   /// a mistyped line can have a password anywhere; `source` locates it.
   std::string invalid(std::string_view kind) const;
-  /// For an option that names a file: fails with status 78 if it is missing and the text seems to
-  /// be its content instead, which the usual error would show.
-  void reject_file_content() const;
+  /// For an option that names a file, in whose place users can pass a secret: fails with status 78,
+  /// without showing the text, unless that is empty, exists, or begins with a directory that
+  /// exists.
+  void reject_unless_path() const;
 
   bool boolean() const;
   /// `hint` is appended to a syntax error.

@@ -1,18 +1,14 @@
 // Combines the options for server URLs, credentials and TLS.
 #include <fmt/format.h>
-#include <unistd.h>
 
 #include <algorithm>
-#include <cerrno>
 #include <climits>
-#include <cstring>
 #include <map>
 #include <utility>
 #include <vector>
 
 #include "base/files.h"
 #include "base/printable.h"
-#include "base/secrets.h"
 #include "base/text.h"
 #include "cli/settings.h"
 #include "redis/url.h"
@@ -124,14 +120,7 @@ std::optional<std::string> password_from_variable(const char* value) {
 }
 
 std::string password_from_file(const OptionValue& path) {
-  // Report a missing file without its name, because the value may be the password itself.
-  const bool may_be_password = path.is_preset() || !resembles_path(path.text);
-  if (may_be_password && ::access(path.text.c_str(), F_OK) != 0) {
-    const std::string reason = std::strerror(errno);
-    fail(fmt::format("{}: cannot read the password file: {}{}", path.source, reason,
-                     expansion_hint(path.text)),
-         config::kExitConfig);
-  }
+  path.reject_unless_path();
 
   Result<std::string> password = redis::read_password({.file = path.text});
   if (!password) fail(password.error().message, config::kExitConfig);
@@ -228,7 +217,7 @@ void resolve_servers(Settings& settings, config::GetEnv get_env) {
     fail("--cert and --key must be used together");
   }
   if (std::ranges::any_of(servers.urls, &redis::Url::tls)) {
-    for (const OptionValue& path : settings.tls_paths) path.reject_file_content();
+    for (const OptionValue& path : settings.tls_paths) path.reject_unless_path();
   } else if (!settings.tls_source.empty()) {
     fail(settings.tls_source +
          " requires a TLS server; use a URL that begins with rediss instead of redis");

@@ -18,7 +18,6 @@ void fuzz_secrets(std::string_view text) {
 
   const bool may_have_user_info = text.find('@', text.find("://")) != std::string_view::npos;
   RR_ASSERT(has_secret(text) || may_have_user_info || mask_secrets(text) == text);
-  RR_ASSERT(!has_secret(text) || !resembles_path(text));
 
   // No surrounding text may reveal a password.
   const std::string secret = "HUNTER2";

@@ -1,6 +1,7 @@
 // No output of a failed command shows a secret that was passed in place of another value.
 #include <doctest/doctest.h>
 
+#include <filesystem>
 #include <string>
 #include <utility>
 #include <vector>
@@ -101,7 +102,7 @@ TEST_CASE("the content of a file in place of its path is reported, and not shown
           run_without_leak(site.launch({"job", "true"}).env(variable, content));
       CHECK_EXIT(result, exit_with(78));
       CHECK_MESSAGE(contains(result.err, variable + ": No such file or directory; "), result.err);
-      CHECK_MESSAGE(contains(result.err, "must name a file"), result.err);
+      CHECK_MESSAGE(contains(result.err, "the value is not shown"), result.err);
     }
   }
 
@@ -109,8 +110,20 @@ TEST_CASE("the content of a file in place of its path is reported, and not shown
   const Launch from_file =
       site.launch({"--config", file, "job", "true"}).without_env("REDLOCK_RUN_KEY");
   CHECK(contains(run_without_leak(from_file).err, file + ":1: key: No such file"));
-  for (const char* option : {"--password-file", "--sentinel-password-file"})
-    CHECK_EXIT(run_without_leak(site.launch({option, kSecret, "job", "true"})), exit_with(78));
+}
+
+TEST_CASE("a password in place of a path is not shown, whatever it looks like") {
+  const Site site;
+  for (const std::string option : {"--password-file", "--sentinel-password-file", "--key"}) {
+    for (const std::string& password :
+         {kSecret, "/" + kSecret, "//" + kSecret, "/" + kPart + "/" + kSecret, kSecret + "/a.b",
+          std::string("correct-horse")}) {
+      const ProcessResult result = run_without_leak(site.launch({option, password, "job", "true"}));
+      CHECK_EXIT(result, exit_with(78));
+      CHECK_MESSAGE(!contains(result.err, password), result.err);
+      CHECK_MESSAGE(contains(result.err, option + ": No such file or directory; "), result.err);
+    }
+  }
 }
 
 TEST_CASE("a URL with only a hexadecimal password in place of a path is not shown") {
@@ -131,8 +144,6 @@ TEST_CASE("a password without a colon is masked in a misplaced URL") {
   const std::pair<Args, int> rows[] = {{{"--check", url}, 64},
                                        {{"--status", "job", url}, 64},
                                        {{"job", url, "true"}, 127},
-                                       {{"--config", url, "job", "true"}, 78},
-                                       {{"--password-file", url, "job", "true"}, 78},
                                        {{"--ttl", url, "job", "true"}, 64}};
 
   for (const auto& [arguments, status] : rows) {
@@ -163,13 +174,16 @@ TEST_CASE("a user name in a URL is used to log in, reaches COMMAND, and causes n
   CHECK_MESSAGE(!contains(result.err, "contains a secret"), result.err);
 }
 
-TEST_CASE("an ordinary wrong path is shown, and an unusual name of an existing file works") {
+TEST_CASE("a wrong path is shown if it begins with a directory, and any existing file works") {
   const Site site;
-  for (const char* option : {"--key", "--cert", "--cacert", "--config", "--password-file"}) {
-    for (const std::string path :
-         {"/etc/Redis7/no-such-file", "Secrets/redis.txt", "secrets/redis7", "no_such_file",
-          "build/3f786850e387550fdab836ed7e6dc881de23001b/config", "{{workdir}}/x.conf"})
-      CHECK_MESSAGE(contains(site.launch({option, path, "job", "true"}).run().err, path), option);
+  std::filesystem::create_directory(site.dir.file("Secrets"));
+  for (const std::string key : {"key", "cert", "cacert", "config", "password-file"}) {
+    const std::string variable = cli::find_option("--" + key)->variable();
+    for (const std::string path : {"/etc/Redis7/no-such-file", "Secrets/redis.txt", "./missing"}) {
+      CHECK_MESSAGE(contains(site.launch({"--" + key, path, "job", "true"}).run().err, path), key);
+      CHECK_MESSAGE(contains(site.launch({"job", "true"}).env(variable, path).run().err, path),
+                    key);
+    }
   }
 
   site.dir.write("env=prod", "ttl = 1m\n");

@@ -70,7 +70,7 @@ TEST_CASE("the page explains the messages about an unusable server") {
       {run + "-r redis://:old-password@lock-server job true", "WRONGPASS"},
       {"admin ACL SETUSER new on '>pw'; " + run + "-r redis://new:pw@lock-server job true",
        "NOPERM"},
-      {run + "-r redis://lock-server --password-file missing job true", "the password file"},
+      {run + "-r redis://lock-server --password-file ./missing job true", "the password file"},
       {run + "-r redis://lock-server --password-command false job true", "--password-command"},
       {run + "-r redis://lock-1 --on-error run job true", "without a lock (--on-error run)"},
       {run + "-r redis://lock-1 --history --overdue 15m", "the result is incomplete"},

@@ -175,12 +175,12 @@ TEST_CASE("unusable files are reported before connecting") {
     std::string message;
   };
   const std::vector<Row> rows = {
-      {{"--cacert", "/no/such"}, 78, "/no/such cannot be used: No such file"},
+      {{"--cacert", "/etc/no/such"}, 78, "/etc/no/such cannot be used: No such file"},
       {{"--cacert", certificates.file("client.key")}, 78, "client.key cannot be used"},
       {{"--cacert", "/dev/zero"}, 78, "/dev/zero cannot be used: not a regular file or pipe"},
-      {{"--cacertdir", "/no/such"}, 78, "/no/such cannot be used: No such file or directory\n"},
-      {{"--cert", "/no/such", "--key", certificate}, 78, "--cert"},
-      {{"--cert", certificate, "--key", "/no/such"}, 78, "No such file or directory\n"},
+      {{"--cacertdir", "/etc/no/such"}, 78, "/no/such cannot be used: No such file or directory\n"},
+      {{"--cert", "/etc/no/such", "--key", certificate}, 78, "--cert"},
+      {{"--cert", certificate, "--key", "/etc/no/such"}, 78, "No such file or directory\n"},
       {{"--cert", certificate, "--key", certificates.file("other.key")}, 78, "match --cert"},
       {{"--cert", certificate, "--key", rsa_key(certificates)}, 78, "match --cert"},
       {{"--cacert", der}, 78, "must be in PEM format"},

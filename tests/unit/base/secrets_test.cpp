@@ -155,27 +155,5 @@ TEST_CASE("printable masks a secret that it would otherwise cut") {
   CHECK(printable(url, 20) == "redis://:***@host");
 }
 
-TEST_CASE("an ordinary path does not resemble the content of a file") {
-  for (const char* path :
-       {"key.pem", "key.pem\n", "env=prod/key", "CN=redis.example.pem",
-        "certs/Production2026/redis-client/redlock-run-config",
-        "certs/Production2026/redis-client/private-key.pem",
-        "/run/secrets/Production2026/redis/client/private/key",
-        "build/3f786850e387550fdab836ed7e6dc881de23001b/config",
-        "Build/app-3F786850E387550FDAB836ED7E6DC881/Config", "{{workdir}}/x.conf",
-        "{{ name }}.conf", "{workdir}/config", "{env}.conf", "paymentservicepipeline@2/conf"})
-    CHECK_MESSAGE(!resembles_file_content(path), path);
-}
-
-TEST_CASE("a key or a JSON object resembles the content of a file") {
-  for (const char* content :
-       {"3f786850e387550fdab836ed7e6dc881", "user/3f786850e387550fdab836ed7e6dc881",
-        "MHcCAQEEzQ7xzQ7xzQ7xzQ7x/abc", R"({"key":"a"})", R"({"key":"a}/b"})", "{{key:a}}", "{abc",
-        "{SHA}abc/d", "app:3f786850e387550fdab836ed7e6dc881@host/0",
-        "unix://3f786850e387550fdab836ed7e6dc881@/run/redis",
-        "redis://u:12/3f786850e387550fdab836ed7e6dc881@host/0"})
-    CHECK_MESSAGE(resembles_file_content(content), content);
-}
-
 }  // namespace
 }  // namespace redlock

@@ -395,11 +395,11 @@ TEST_CASE("the user and password options apply to URLs without credentials") {
 
 TEST_CASE("TLS options are read from the command line and the environment") {
   const config::Config options =
-      set({"-r", "rediss://h", "--cacert", "ca", "--cert", "c", "--key", "k"},
+      set({"-r", "rediss://h", "--cacert", "./ca", "--cert", "./c", "--key", "./k"},
           {{"REDLOCK_RUN_SNI", "name"}, {"REDLOCK_RUN_INSECURE", "1"}});
-  CHECK(options.servers.tls.ca_file == "ca");
-  CHECK(options.servers.tls.certificate == "c");
-  CHECK(options.servers.tls.key == "k");
+  CHECK(options.servers.tls.ca_file == "./ca");
+  CHECK(options.servers.tls.certificate == "./c");
+  CHECK(options.servers.tls.key == "./k");
   CHECK(options.servers.tls.server_name == "name");
   CHECK(options.servers.tls.insecure);
   // A preset needs no TLS server, because it may be intended for other invocations.
