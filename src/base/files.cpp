@@ -15,6 +15,7 @@
 #include <filesystem>
 #include <utility>
 
+#include "base/accounts.h"
 #include "base/text.h"
 
 namespace redlock {
@@ -66,6 +67,24 @@ const char* expansion_hint(const std::string& path) {
   return "";
 }
 
+std::string permission_hint(const std::string& path) {
+  // The obstacle is the file itself, or else the last directory that can be reached.
+  struct stat obstacle{};
+  std::filesystem::path reachable = absolute_path(path);
+  while (::stat(reachable.c_str(), &obstacle) != 0 && reachable.has_relative_path())
+    reachable = reachable.parent_path();
+
+  const mode_t needed = S_ISDIR(obstacle.st_mode) ? S_IXGRP : S_IRGRP;
+  const std::string group = missing_group_name(obstacle.st_gid);
+  if (group.empty() || (obstacle.st_mode & needed) == 0) return "; grant this user read permission";
+
+  return fmt::format(
+      "; this user is in the group {}, but this process is not, so restart what starts the job, "
+      "such "
+      "as the login session or systemd --user",
+      group);
+}
+
 std::string read_symlink(const std::string& path) {
   std::error_code ignored;
   return std::filesystem::read_symlink(path, ignored);
@@ -103,8 +122,9 @@ Result<std::string> read_small_file(const std::string& path, std::size_t max_byt
   // Use O_NONBLOCK, because opening a pipe without a writer would block.
   const UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY));
   if (!file) {
-    const std::string reason = std::strerror(errno);
-    return Error{reason + expansion_hint(path)};
+    const int error = errno;
+    return Error{std::strerror(error) +
+                 (error == EACCES ? permission_hint(path) : expansion_hint(path))};
   }
 
   std::string text;

@@ -32,6 +32,9 @@ bool begins_with_directory(const std::string& path);
 /// expanded, such as `~` or `$HOME`; otherwise "". `path` may be a result of absolute_path().
 const char* expansion_hint(const std::string& path);
 
+/// The end of an error message about `path`, which this process may not read: the remedy.
+std::string permission_hint(const std::string& path);
+
 /// The target of the symbolic link `path`; empty on failure.
 std::string read_symlink(const std::string& path);
 

@@ -2,10 +2,8 @@
 // names. Values are never expanded or executed.
 #include <fmt/format.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 #include <algorithm>
-#include <cerrno>
 #include <cstddef>
 #include <string_view>
 #include <vector>
@@ -34,12 +32,8 @@ struct ConfigLine {
 std::vector<ConfigLine> read_config(const std::string& path) {
   const std::string shown = printable(path);
   const Result<std::string> content = read_text_file(path, kMaxFileSize);
-  if (!content.ok()) {
-    const bool denied = ::access(path.c_str(), R_OK) != 0 && errno == EACCES;
-    fail(fmt::format("cannot read {}: {}{}", shown, content.error().message,
-                     denied ? "; grant this user read permission, or use --config FILE" : ""),
-         config::kExitConfig);
-  }
+  if (!content.ok())
+    fail(fmt::format("cannot read {}: {}", shown, content.error().message), config::kExitConfig);
 
   std::string_view rest = content.value();
   std::vector<ConfigLine> lines;

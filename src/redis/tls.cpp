@@ -63,6 +63,7 @@ std::optional<Error> load_pem(std::string_view what, const std::string& path,
   if (reason.empty()) {
     reason = openssl_error_text(error);
     if (!ERR_SYSTEM_ERROR(error)) reason.append("; ").append(remedy);
+    if (ERR_SYSTEM_ERROR(error) && ERR_GET_REASON(error) == EACCES) reason += permission_hint(path);
   }
   return Error{fmt::format("{} {} cannot be used: {}{}", what, printable(path), reason,
                            expansion_hint(path))};

@@ -29,6 +29,46 @@ TEST_CASE("an unreadable configuration file exits 78 and suggests a remedy") {
   CHECK(contains(result.err, "Permission denied; grant this user read permission"));
 }
 
+TEST_CASE("a process that is older than its user's membership is told the group, and to restart") {
+  SKIP_UNLESS(is_privileged());
+  constexpr gid_t kGroup = 4711;
+  const Unprivileged user;
+  RedisServer server({.password = "secret"});
+  const TempDir dir;
+  ::chmod(dir.path().c_str(), 0755);
+  dir.write("passwd", "app:x:65534:65534::/:/bin/sh\n", 0644);
+  dir.write("conf", "password-command = echo secret\n", 0640);
+  REQUIRE(::mkdir(dir.file("private").c_str(), 0750) == 0);
+  dir.write("private/password", "secret\n", 0644);
+  for (const char* name : {"conf", "private"})
+    REQUIRE(::chown(dir.file(name).c_str(), 0, kGroup) == 0);
+
+  const auto run = [&](const std::vector<std::string>& option, const std::string& members,
+                       const std::string& groups) {
+    dir.write("group", "redlock:x:4711:" + members + "\n", 0644);
+    const char* const with_accounts =
+        R"(mount --bind passwd /etc/passwd && mount --bind group /etc/group && exec "$@")";
+    return Launch({"unshare", "--mount", "sh", "-c", with_accounts, "sh"})
+        .args({"setpriv", "--reuid=65534", "--regid=65534", groups, user.file("redlock-run")})
+        .args(option)
+        .args({"-r", "redis://127.0.0.1:" + std::to_string(server.port()), "job", "true"})
+        .cwd(dir.path())
+        .run();
+  };
+
+  for (const std::vector<std::string>& option :
+       {std::vector<std::string>{"--config", "conf"}, {"--password-file", "private/password"}}) {
+    const ProcessResult stale = run(option, "ann,app", "--clear-groups");
+    CHECK_EXIT(stale, exit_with(78));
+    CHECK_MESSAGE(contains(stale.err, "is in the group redlock, but this process is not"),
+                  stale.err);
+    CHECK_MESSAGE(contains(stale.err, "restart what starts the job"), stale.err);
+    CHECK_EXIT(run(option, "ann,app", "--init-groups"), exit_with(0));
+
+    CHECK(contains(run(option, "ann", "--clear-groups").err, "grant this user read permission"));
+  }
+}
+
 TEST_CASE("--user and --password-file apply to URLs without credentials") {
   RedisServer server({.password = "admin"});
   REQUIRE(server.command({"ACL", "SETUSER", "cron", "on", ">p w#1", "~*", "&*", "+@all"}).text ==
