@@ -8,8 +8,9 @@
 namespace redlock::cli {
 namespace {
 
-/// Formats the help entry of `option`. CLI11's formatter is not used: it differs between versions.
-std::string format_option(const Option& option) {
+/// Formats the entry of `option` with the text `help`. CLI11's formatter is not used: it differs
+/// between versions.
+std::string format_option(const Option& option, std::string_view help) {
   constexpr std::size_t kHelpColumn = 30;
   std::string left = fmt::format("  {} {}", option.documented_names(), option.value_name);
   std::string text;
@@ -18,7 +19,7 @@ std::string format_option(const Option& option) {
     left.clear();
   }
 
-  for (std::string_view help = option.help; !help.empty();) {
+  while (!help.empty()) {
     const std::string_view line = take_field(help, "\n");
     text += fmt::format("{:<{}}{}\n", left, kHelpColumn, line);
     left.clear();
@@ -29,16 +30,16 @@ std::string format_option(const Option& option) {
 std::string short_help() {
   std::string text =
       "redlock-run [OPTION]... NAME {-c 'SHELL COMMAND' | [--] COMMAND [ARG]...}\n"
-      "Run COMMAND on one host at a time, while holding the lock NAME in Redis.\n\n";
+      "Run COMMAND on one host at a time, while holding the lock NAME in Redis.\n";
 
   for (const Option& option : all_options()) {
-    if (option.has(kCommon)) text += format_option(option);
+    if (option.has(kCommon))
+      text += format_option(option, option.help.substr(0, option.help.find('\n')));
   }
 
   return text + R"(
 Of the hosts that share a server and have this crontab line, one runs the job:
   30 2 * * * redlock-run -q --schedule '30 2 * * *' dump -c 'dump-db > db.sql'
-
 All options: --help. Manual: man redlock-run-guide, or man/ in the source tree.
 )";
 }
@@ -60,7 +61,7 @@ the lock, and exit with COMMAND's status. Defaults are shown in brackets.
   for (const Option& option : all_options()) {
     if (option.group != group) text += fmt::format("\n{}:\n", option.group);
     group = option.group;
-    text += format_option(option);
+    text += format_option(option, option.help);
   }
 
   return text + R"(

@@ -123,8 +123,11 @@ void resolve_occurrence(Settings& settings, config::GetEnv get_env, WallTime now
     return;
   }
 
-  if (settings.schedule && occurrence.exists())
-    fail("--schedule and --once-for are mutually exclusive");
+  if (settings.schedule && occurrence.exists()) {
+    fail(
+        "--schedule and --once-for are mutually exclusive, because the scheduled time is the ID; "
+        "to retry it after a failure, use --schedule with --attempts");
+  }
   const char* const option = settings.schedule ? "--schedule" : "--once-for";
   if (settings.slots > 1) {
     fail(fmt::format(

@@ -11,8 +11,8 @@ namespace {
 
 TEST_CASE("-h fits in 24 lines and lists the common options") {
   const std::string text = text_of(Information::short_help);
-  CHECK(text.find("--schedule") != std::string::npos);
-  CHECK(text.find("--once-for") != std::string::npos);
+  for (const std::string option : {"schedule", "once-for", "pause", "resume", "acknowledge"})
+    CHECK_MESSAGE(text.find("\n  --" + option + " ") != std::string::npos, option);
   CHECK(std::count(text.begin(), text.end(), '\n') <= 24);
 }
 

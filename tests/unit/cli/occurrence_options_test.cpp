@@ -25,6 +25,7 @@ TEST_CASE("invalid occurrence options are usage errors that name the cause") {
       {{"--schedule", "daily Mars/Olympus"}, "unknown time zone 'Mars/Olympus'"},
       {{"--schedule", "Sun *-03~7/1 02:30 Europe/Berlin"}, "skips every scheduled time"},
       {{"--schedule", "@daily", "--once-for", "x"}, "mutually exclusive"},
+      {{"--schedule", "@daily", "--once-for", "x"}, "use --schedule with --attempts"},
       {{"--schedule", "@daily", "--slots", "2"}, "--slots"},
       {{"--attempts", "2"}, "requires --schedule or --once-for"},
       {{"--once-for", "x", "--attempts", "0"}, "--attempts"},
