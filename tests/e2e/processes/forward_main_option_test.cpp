@@ -101,6 +101,26 @@ TEST_CASE("--forward main sends TERM, INT and QUIT to COMMAND alone") {
   CHECK(contains(job.run->err(), "TERM to COMMAND only (--forward main)"));
 }
 
+TEST_CASE("--forward main: a worker that -c starts with exec finishes its work after TERM") {
+  RedisServer server;
+  const TempDir dir;
+  dir.write(
+      "worker",
+      "#!/bin/sh\ntrap 'echo finished; exit 0' TERM\ntouch in\nwhile :; do sleep 0.05; done\n",
+      0755);
+  const Launch job =
+      redlock(server, {"--forward", "main", "--once-for", "1", "job", "-c", "exec ./worker"})
+          .env("SHELL", "/bin/sh")
+          .cwd(dir.path());
+
+  Run run = job.start();
+  run.run_until([&dir] { return exists(dir.file("in")); });
+  run.signal(SIGTERM);
+  CHECK_EXIT(run.wait(), exit_with(0));
+  CHECK(run.out() == "finished\n");
+  CHECK_EXIT(job.run(), exit_with(0));
+}
+
 TEST_CASE("--forward main: Ctrl-C reaches the children only in a shared process group") {
   for (const std::string group : {"share", "own"}) {
     CAPTURE(group);
