@@ -41,6 +41,25 @@ std::string acknowledge_command() {
   return value_in(transcript(kGuidePage, "Acknowledge an alarm", "--acknowledge"), "$ ");
 }
 
+TEST_CASE("guide: the pipeline of a first job keeps the backup after a failure and a skip") {
+  RedisServer server;
+  const TempDir dir;
+  const std::string command = code_span(kGuidePage, "A first job", "pipefail");
+  const auto dump = [&](const std::string& id, const std::string& script) {
+    dir.write("dump-db", "#!/bin/sh\n" + script + "\n", 0755);
+    return Launch({"sh", "-c", "\"$0\" --once-for " + id + " dump " + command, binary()})
+        .env("REDLOCK_RUN_REDIS", server.url())
+        .env("PATH", dir.path() + ":/usr/bin:/bin")
+        .cwd(dir.path())
+        .run();
+  };
+
+  CHECK_EXIT(dump("1", "echo rows"), exit_with(0));
+  CHECK_EXIT(dump("1", "echo again"), exit_with(0));
+  CHECK_EXIT(dump("2", "echo part; exit 3"), exit_with(3));
+  CHECK(Launch({"gunzip", "-c", dir.file("db.gz")}).run().out == "rows\n");
+}
+
 TEST_CASE("guide: a failed job is acknowledged") {
   SKIP_UNLESS(is_privileged());
   const Sandbox sandbox(kGroupMember);

@@ -1,4 +1,4 @@
-// Checks "Reports", "Monitoring" and "Delegated work" in redlock-run-limits(7).
+// Checks "Reports", "Monitoring", "Nested locks" and "Delegated work" in redlock-run-limits(7).
 #include <doctest/doctest.h>
 
 #include <algorithm>
@@ -253,6 +253,24 @@ TEST_CASE("without the option for several hosts, the ssh line reports repeated s
   SshCallers callers;
   CHECK(callers.run_night(0, command) == "");
   CHECK(contains(callers.run_night(1, command), "repeated start skipped"));
+}
+
+TEST_CASE("with the advised -k, a nested run frees its lock when the outer run kills the job") {
+  SKIP_UNLESS(full_size());
+  RedisServer server;
+  const TempDir dir;
+  const std::string advice = code_span(kLimitsPage, "Nested locks", "-k 3s");
+  const std::string nested =
+      "\"$0\" --ttl 5m " + advice + " db -c 'trap \"\" TERM; touch in; sleep 600'";
+
+  const ProcessResult result =
+      redlock({"--max-run", "3s", "job", "--", "sh", "-c", nested, binary()})
+          .env("REDLOCK_RUN_REDIS", server.url())
+          .cwd(dir.path())
+          .run();
+  CHECK_EXIT(result, exit_with(124));
+  REQUIRE(exists(dir.file("in")));
+  CHECK(!server.exists("lock:db"));
 }
 
 }  // namespace
