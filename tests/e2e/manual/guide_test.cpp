@@ -44,7 +44,7 @@ std::string acknowledge_command() {
 TEST_CASE("guide: the pipeline of a first job keeps the backup after a failure and a skip") {
   RedisServer server;
   const TempDir dir;
-  const std::string command = code_span(kGuidePage, "A first job", "pipefail");
+  const std::string command = code_span(kGuidePage, "A first job", "-o pipefail");
   const auto dump = [&](const std::string& id, const std::string& script) {
     dir.write("dump-db", "#!/bin/sh\n" + script + "\n", 0755);
     return Launch({"sh", "-c", "\"$0\" --once-for " + id + " dump " + command, binary()})
