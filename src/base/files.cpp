@@ -80,8 +80,7 @@ std::string permission_hint(const std::string& path) {
 
   return fmt::format(
       "; this user is in the group {}, but this process is not, so restart what starts the job, "
-      "such "
-      "as the login session or systemd --user",
+      "such as the login session or systemd --user",
       group);
 }
 

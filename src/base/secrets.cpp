@@ -145,11 +145,13 @@ std::string_view leading_word(std::string_view text) {
 /// Whether `user`, a view into `text` that follows "://", is the container in a URL of Azure
 /// Storage, such as abfss://CONTAINER@ACCOUNT/PATH. Its name can be as long as a token.
 bool is_storage_container(std::string_view text, std::string_view user) {
+  constexpr std::size_t kMaxNameSize = 63;
   const std::string_view before(text.data(), user.data() - kSchemeEnd.size());
   const auto is_in_scheme = [](char c) { return is_letter(c) || is_digit(c); };
   const auto start = std::find_if_not(before.rbegin(), before.rend(), is_in_scheme).base();
 
   return in_comma_list(ascii_lower({start, before.end()}), "abfs,abfss,wasb,wasbs") &&
+         user.size() <= kMaxNameSize &&
          user.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-") == kNone;
 }
 

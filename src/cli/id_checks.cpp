@@ -1,7 +1,6 @@
 // Detects values of --once-for that were evidently not meant as an ID.
 #include <fmt/format.h>
 
-#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -35,16 +34,16 @@ bool has_descending_units(const std::string& duration) {
   return true;
 }
 
-/// The value of `id` if a person would type it as a period: it is at most a year, or its number is
-/// below 100. A short hash or a version is longer (`1234567d`, `2024d`), has leading zeros
+/// The value of `id` if a person would type it as a period: it is valid for --once-per, or its
+/// number is below 100. A hash, version or build number is longer (`123d`, `2024d`), has leading
+/// zeros
 /// (`000012d`), repeats its unit (`7d04d9d`) or has a dot (`1.4d`).
 std::optional<Duration> as_period(const std::string& id) {
-  constexpr Duration kLeapYear = Duration::seconds(std::int64_t{366} * 86'400);
   const std::optional<Duration> period = parse_duration(id);
   if (!period || period->is_infinite() || !is_letter(id.back())) return std::nullopt;
 
   const bool has_small_number = id.find_first_not_of("0123456789") <= 2;
-  if (*period > kLeapYear && !has_small_number) return std::nullopt;
+  if (*period > core::kMaxTtl && !has_small_number) return std::nullopt;
   if (id.starts_with("00") || id.find('.') != std::string::npos || !has_descending_units(id))
     return std::nullopt;
   return period;

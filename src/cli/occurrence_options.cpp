@@ -39,8 +39,7 @@ void reject_posix_zone(const std::string& zone) {
   const bool has_dates = zone.find(',') != std::string::npos;
   fail(
       fmt::format("--schedule: the zone '{}' is a POSIX TZ string{}; use the name of an installed "
-                  "zone, such as "
-                  "Europe/Berlin, or move the string to CRON_TZ",
+                  "zone, such as Europe/Berlin, or move the string to CRON_TZ",
                   zone, has_dates ? "" : ", in which a positive offset is behind UTC"));
 }
 

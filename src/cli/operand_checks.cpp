@@ -232,10 +232,10 @@ void check_secrets(const Settings& settings, const CommandLine& line) {
       {"NAME", name}, {"--prefix", lock.prefix}, {"--once-for", lock.occurrence.id}};
   for (const auto& [source, value] : values) {
     if (!has_secret(value)) continue;
-    fail(fmt::format(
-        "{} contains a secret, which every client of the server could read; use a value without "
-        "it",
-        source));
+    fail(
+        fmt::format("{} contains a secret, which every client of the server could read; "
+                    "use a value without it",
+                    source));
   }
 }
 

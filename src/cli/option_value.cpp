@@ -1,7 +1,7 @@
 #include "cli/option_value.h"
 
 #include <fmt/format.h>
-#include <unistd.h>
+#include <sys/stat.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -30,16 +30,15 @@ std::string OptionValue::invalid(std::string_view kind) const {
 }
 
 void OptionValue::reject_unless_path() const {
-  if (text.empty() || begins_with_directory(text) || ::access(text.c_str(), F_OK) == 0) return;
+  struct stat file{};
+  if (text.empty() || begins_with_directory(text) || ::lstat(text.c_str(), &file) == 0) return;
 
   // A name that is too long does not exist either.
   const int error = errno == ENAMETOOLONG ? ENOENT : errno;
-  const std::string_view hint = expansion_hint(text);
+  std::string_view advice = expansion_hint(text);
+  if (advice.empty()) advice = "; if it is one, write it to a file, and otherwise correct the path";
   fail(fmt::format("{}: {}; the value is not shown, because it may be a secret{}", source,
-                   std::strerror(error),
-                   hint.empty()
-                       ? "; correct the path, or write the secret to a file and pass its path"
-                       : hint),
+                   std::strerror(error), advice),
        config::kExitConfig);
 }
 

@@ -193,15 +193,15 @@ TEST_CASE_FIXTURE(Host, "a period is refused as the ID of a run") {
                   {"is an ID and not a period", "--once-per " + id});
   }
 
-  for (const std::string id : {"1month", "1M", "90d", "365d", "1y", "18months", "2years", "daily",
-                               "Weekly", "quarterly", "@daily"}) {
+  for (const std::string id : {"1month", "1M", "90d", "1y", "18months", "2years", "daily", "Weekly",
+                               "quarterly", "@daily"}) {
     check_refused({"--once-for", id, "job", "--", "work"},
                   {"is an ID and not a period", "use --schedule", kAllHosts});
     check_accepted({"--once-for", "v" + id, "job", "--", "work"}, "work\n");
   }
 
-  for (const char* id : {"2024d", "1234d", "123456d", "2027y01m", "1798331872s", "inf", "Monday",
-                         "02:30", "nightly", "daily-42", "@42"})
+  for (const char* id : {"2024d", "123d", "2359h", "20270105s", "123456d", "2027y01m",
+                         "1798331872s", "inf", "Monday", "02:30", "nightly", "daily-42", "@42"})
     check_accepted({"--once-for", id, "job", "--", "work"}, "work\n");
   for (const char* id : {"1.4d", "v1d", "1234567d", "000012d", "7d04d9d", "1d0002d", "5s3h", "42",
                          "1.1.1d", "2026w07", "d"})

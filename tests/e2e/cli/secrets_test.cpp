@@ -177,9 +177,11 @@ TEST_CASE("a user name in a URL is used to log in, reaches COMMAND, and causes n
 TEST_CASE("a wrong path is shown if it begins with a directory, and any existing file works") {
   const Site site;
   std::filesystem::create_directory(site.dir.file("Secrets"));
+  std::filesystem::create_symlink("gone", site.dir.file("dangling"));
   for (const std::string key : {"key", "cert", "cacert", "config", "password-file"}) {
     const std::string variable = cli::find_option("--" + key)->variable();
-    for (const std::string path : {"/etc/Redis7/no-such-file", "Secrets/redis.txt", "./missing"}) {
+    for (const std::string path :
+         {"/etc/Redis7/no-such-file", "Secrets/redis.txt", "./missing", "dangling"}) {
       CHECK_MESSAGE(contains(site.launch({"--" + key, path, "job", "true"}).run().err, path), key);
       CHECK_MESSAGE(contains(site.launch({"job", "true"}).env(variable, path).run().err, path),
                     key);

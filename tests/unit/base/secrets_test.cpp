@@ -103,6 +103,7 @@ TEST_CASE("the container in a URL of Azure Storage is not a token") {
        {"https://" + container + "@account/x", "myabfss://" + container + "@account/x",
         "://" + container + "@account/x", "abfss://" + container + ":key@account/x",
         "abfss://" + container + "@account/x?sas_token=Z9",
+        "abfss://" + std::string(64, 'f') + "@account/x",
         "abfss://ghp_" + std::string(36, 'Z') + "@account/x"})
     CHECK_MESSAGE(has_secret(text), text);
 }
