@@ -104,9 +104,13 @@ TEST_CASE("a file that archives rows and then deletes them keeps a row that is a
           ? "SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ;\n"
           : "SET SESSION CHARACTERISTICS AS TRANSACTION ISOLATION LEVEL REPEATABLE READ;\n";
 
+  // MariaDB commits before this, and the rest of the file must be one transaction too.
+  const std::string definition = "CREATE TABLE IF NOT EXISTS archive (id integer);\n";
+
   for (const std::string& defaults : shop.defaults()) {
     shop.database.execute(defaults);
-    for (const std::string& file : {kArchiveFile, own_level + kArchiveFile}) {
+    for (const std::string& file :
+         {kArchiveFile, own_level + kArchiveFile, definition + kArchiveFile}) {
       INFO(defaults, "\n", file);
       shop.check_committed(shop.run(with_key(shop.database, file), kAddFinishedOrder));
       CHECK_SAFETY(shop.ids("orders") == "2 3 ");
@@ -168,6 +172,13 @@ std::string advice(const std::string& text) {
   return code_span(kLimitsPage, "Database jobs", text);
 }
 
+/// Puts the advised lock of `table` in place of the comment in the file for PostgreSQL.
+SqlJob with_lock(SqlJob job, const std::string& table) {
+  const std::string lock = replace_all(advice("LOCK"), "orders", table);
+  job.file = replace_all(job.file, line_in(job.file, "-- Move"), lock);
+  return job;
+}
+
 TEST_CASE("a file cannot update a row that has changed since it was read, unless it locks it") {
   SKIP_UNLESS(full_size());
   const Kind kind = each_kind();
@@ -181,22 +192,48 @@ TEST_CASE("a file cannot update a row that has changed since it was read, unless
   if (shop.is_mariadb()) {
     job.file = replace_all(job.file, "FROM total", "FROM total " + advice("FOR UPDATE"));
   } else {
-    const std::string key = line_in(job.file, "job_run");
-    job.file = replace_all(job.file, key, replace_all(advice("LOCK"), "orders", "total") + key);
+    job = with_lock(job, "total");
   }
   shop.check_committed(shop.run(job, kAddToTotal));
   CHECK(shop.total() == "11\n");
 }
 
-TEST_CASE("PostgreSQL: with READ COMMITTED in the script, a file can update a changed row") {
+TEST_CASE("PostgreSQL: with READ COMMITTED, a file can update a changed row") {
   SKIP_UNLESS(full_size());
   SKIP_UNLESS(has_postgresql());
   const Shop shop(Kind::postgresql);
   SqlJob job = with_key(shop.database, kReadAndUpdateFile);
-  job.script = replace_all(job.script, "SERIALIZABLE", advice("COMMITTED"));
+  job.file = replace_all(job.file, "SERIALIZABLE", advice("COMMITTED"));
 
   shop.check_committed(shop.run(job, kAddToTotal));
   CHECK(shop.total() == "11\n");
+}
+
+TEST_CASE("PostgreSQL: with the advised lock, a file that copies and truncates loses no row") {
+  SKIP_UNLESS(full_size());
+  SKIP_UNLESS(has_postgresql());
+  const Shop shop(Kind::postgresql);
+  const std::string file = kSlowStep + "INSERT INTO archive SELECT * FROM orders; TRUNCATE orders;";
+
+  shop.check_committed(
+      shop.run(with_lock(with_key(shop.database, file), "orders"), kAddFinishedOrder));
+  CHECK_SAFETY(shop.ids("archive") + shop.ids("orders") == "1 2 3 ");
+}
+
+TEST_CASE("MariaDB: with SERIALIZABLE, a DELETE with a subquery sees the rows that were exported") {
+  SKIP_UNLESS(full_size());
+  SKIP_UNLESS(has_mariadb());
+  const Shop shop(Kind::mariadb);
+  shop.database.execute("CREATE TABLE shipment (id serial, order_id integer, KEY (order_id))");
+  shop.database.execute("INSERT INTO shipment (order_id) VALUES (1)");
+  const std::string shipped = " FROM orders WHERE id IN (SELECT order_id FROM shipment);\n";
+  SqlJob job = with_key(shop.database, "SELECT id" + shipped + kSlowStep + "DELETE" + shipped);
+  job.script = replace_all(job.script, advice("REPEATABLE"), advice("SERIALIZABLE"));
+
+  const ProcessResult result = shop.run(job, "INSERT INTO shipment (order_id) VALUES (2)");
+  shop.check_committed(result);
+  CHECK(result.out == "id\n1\n");
+  CHECK_SAFETY(shop.ids("orders") == "2 ");
 }
 
 TEST_CASE("MariaDB: the script for a server without snapshot isolation loses no row") {
