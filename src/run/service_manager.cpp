@@ -32,10 +32,12 @@ bool applies_to_self(const char* pid) {
   return pid == nullptr || std::atol(pid) == ::getpid() || ::getpid() == 1;
 }
 
-/// NOTIFY_SOCKET, or nullptr if this run must not notify: by default, if systemd did not start it.
+/// NOTIFY_SOCKET, or nullptr if this run must not notify. By default only a unit's main process
+/// does, because a notification affects the whole unit.
 const char* socket_of(const config::TreeConfig& tree, config::GetEnv get_env) {
-  const bool enabled = tree.notify_given || applies_to_self(get_env("SYSTEMD_EXEC_PID"));
-  if (tree.notify != config::Notify::self || !enabled) return nullptr;
+  const bool is_main =
+      applies_to_self(get_env("SYSTEMD_EXEC_PID")) && applies_to_self(get_env("MAINPID"));
+  if (tree.notify != config::Notify::self || !(is_main || tree.notify_given)) return nullptr;
   return get_env("NOTIFY_SOCKET");
 }
 

@@ -36,8 +36,8 @@ void notify_already_done(const config::TreeConfig& tree, config::GetEnv get_env)
 
 class ServiceManager {
  public:
-  /// Sends nothing unless NOTIFY_SOCKET is set and --notify is `self`. A process that systemd has
-  /// not started itself needs that option explicitly. `run` must outlive this object.
+  /// Sends nothing unless NOTIFY_SOCKET is set and --notify is `self`. A process other than the
+  /// unit's main process needs that option explicitly. `run` must outlive this object.
   ServiceManager(const config::Config& config, const core::Run& run, config::GetEnv get_env);
 
   /// Call before the run processes `input`.

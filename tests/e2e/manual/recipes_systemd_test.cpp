@@ -276,21 +276,21 @@ TEST_CASE("Type=notify: the unit succeeds if its occurrence is done, and fails i
   CHECK(sandbox.ran() == "");
 }
 
-TEST_CASE("with --notify off, --max-run in ExecReload= leaves the service running") {
+TEST_CASE("with --notify off, --max-run in an optional ExecStartPre= lets the service start") {
   SKIP_UNLESS(is_privileged());
   SKIP_UNLESS(has_program("systemctl", "systemd"));
   const Sandbox sandbox("root");
   const std::string option = code_span(kReferencePage, "systemd notifications", "--notify off");
   sandbox.write("/etc/systemd/system/app.service",
                 "[Service]\nType=exec\nNotifyAccess=all\nExecStart=sleep 900\n"
-                "ExecReload=redlock-run " +
+                "ExecStartPre=-redlock-run " +
                     option + " --max-run 100ms job sleep 900\n");
   const SystemdHost host(sandbox);
   host.systemctl("start app");
 
-  CHECK_EXIT(host.shell("systemctl reload app").run(), exit_with(1));
-  CHECK(contains(host.property("app", "ExecReload"), "status=124"));
+  CHECK(contains(host.property("app", "ExecStartPre"), "status=124"));
   CHECK(host.property("app", "SubState") == "running");
+  CHECK(host.property("app", "StatusText") == "");
 }
 
 TEST_CASE("in a unit, --max-run leaves a process of another user to systemd, which kills it") {

@@ -64,7 +64,7 @@ TEST_CASE("a slow release in a command other than ExecStart= leaves the service 
     }
   }
   NotifyingUnit unit("Type=exec\nNotifyAccess=all\nExecStart=sleep 900\n" + setting +
-                     "=redlock-run job /srv/work\n");
+                     "=redlock-run --notify self job /srv/work\n");
   const bool is_reload = setting == "ExecReload";
   if (is_reload) unit.host.systemctl("start app");
 
@@ -72,6 +72,20 @@ TEST_CASE("a slow release in a command other than ExecStart= leaves the service 
   unit.delay_release();
   CHECK_EXIT(request.wait(), exit_with(0));
   CHECK(unit.host.property("app", "SubState") == "running");
+}
+
+TEST_CASE("--max-run in ExecReload= leaves the service running") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("systemctl", "systemd"));
+  const NotifyingUnit unit(
+      "Type=exec\nNotifyAccess=all\nExecStart=sleep 900\n"
+      "ExecReload=redlock-run --max-run 100ms job sleep 900\n");
+  unit.host.systemctl("start app");
+
+  CHECK_EXIT(unit.host.shell("systemctl reload app").run(), exit_with(1));
+  CHECK(contains(unit.host.property("app", "ExecReload"), "status=124"));
+  CHECK(unit.host.property("app", "SubState") == "running");
+  CHECK(unit.host.property("app", "StatusText") == "");
 }
 
 TEST_CASE("after a slow release, RemainAfterExit= keeps the unit active until ExecStop= runs") {

@@ -100,16 +100,17 @@ TEST_CASE("a run that gives up without waiting sends no timeout extension and no
   CHECK(!contains(sent, "STOPPING"));
 }
 
-TEST_CASE("a subprocess of a service notifies only with an explicit --notify") {
-  for (const bool main : {true, false}) {
-    for (const bool given : {true, false}) {
-      Config settings = options();
-      settings.tree.notify_given = given;
-      NotifyFixture fixture(settings,
-                            {{"SYSTEMD_EXEC_PID", main ? std::to_string(::getpid()) : "1"}});
-      fixture.input(core::Begin{});
-      fixture.input(core::Started{});
-      CHECK(contains(fixture.sent(), "READY=1") == (main || given));
+TEST_CASE("a subprocess or a reload of a service notifies only with an explicit --notify") {
+  for (const char* const variable : {"SYSTEMD_EXEC_PID", "MAINPID"}) {
+    for (const bool main : {true, false}) {
+      for (const bool given : {true, false}) {
+        Config settings = options();
+        settings.tree.notify_given = given;
+        NotifyFixture fixture(settings, {{variable, main ? std::to_string(::getpid()) : "1"}});
+        fixture.input(core::Begin{});
+        fixture.input(core::Started{});
+        CHECK(contains(fixture.sent(), "READY=1") == (main || given));
+      }
     }
   }
 }
