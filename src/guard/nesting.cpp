@@ -36,7 +36,32 @@ bool is_unrelated_run(const store::Holder& outer) {
   return true;
 }
 
+/// Whether this process is in the tree of a run, and not a daemon. True if that cannot be
+/// determined, as with hidepid.
+bool is_part_of_job() {
+  for (pid_t child = ::getpid(); child > 1;) {
+    const os::ProcessStat stat = os::process_stat(child);
+    if (stat.state == 0) return true;
+
+    if (os::has_name(stat.parent, kProcessName) || os::has_name(stat.parent, kJoinedName)) {
+      // A guard's first child is COMMAND. The others are orphans, and daemons if they have left the
+      // session of its runner.
+      pid_t command = 0;
+      os::children_of(stat.parent, {&command, 1});
+      return child == command || ::getsid(child) == ::getsid(os::process_stat(stat.parent).parent);
+    }
+    child = stat.parent;
+  }
+  return false;
+}
+
 }  // namespace
+
+const char* get_env_without_stale_ttl(const char* name) {
+  const char* const value = config::get_process_env(name);
+  const bool is_outer_ttl = value != nullptr && std::string_view(name) == "REDLOCK_TTL_MS";
+  return is_outer_ttl && !is_part_of_job() ? nullptr : value;
+}
 
 std::vector<config::LeaseDetails> find_outer_leases(const config::LockConfig& lock,
                                                     config::GetEnv get_env) {

@@ -3,6 +3,7 @@
 
 #include <chrono>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "e2e/once_job.h"
@@ -153,6 +154,40 @@ TEST_CASE("a nested lock has the TTL of the scheduled job, unless it has its own
   const std::string script =
       nested + print + nested + " --ttl 40s" + print + nested + " --min-uptime 1ms -w 10s" + print;
   CHECK(NightlyJob(server.url()).launch(script).run().out == "300000\n40000\n30000\n");
+}
+
+TEST_CASE("only the processes of a job inherit its TTL, and not its daemons") {
+  // The script `app` waits until $1, the shell that has started it, has exited.
+  const std::pair<std::string, std::string> cases[] = {
+      {"setsid -w $APP", "300000\n"},
+      {"exec setsid $APP", "300000\n"},
+      {"sh -c '$APP $$ &'", "300000\n"},
+      {"$RR job -- $APP", "300000\n"},
+      {"sh -c 'setsid $APP $$ &'", "30000\n"},
+      {"sh -c 'setsid sh -c \"$APP $$; true\" &'", "30000\n"},
+      {"$RR other -c 'sh -c \"setsid $APP \\$$ &\"; '\"$WAIT\"", "30000\n"}};
+  for (const auto& [start, ttl] : cases) {
+    CAPTURE(start);
+    RedisServer server;
+    const TempDir dir;
+    dir.write("app",
+              "#!/bin/sh\nwhile [ -e \"/proc/${1-none}\" ]; do sleep 0.02; done\n"
+              "$RR leader printenv REDLOCK_TTL_MS\ntouch \"$0.done\"\n",
+              0755);
+    const NightlyJob nightly(server.url());
+    const ProcessResult result = nightly.launch(start + "; eval \"$WAIT\"")
+                                     .env("APP", dir.file("app"))
+                                     .env("RR", binary() + " -r " + server.url())
+                                     .env("WAIT", "until [ -e $APP.done ]; do sleep 0.02; done")
+                                     .run();
+    CHECK_MESSAGE(result.out == ttl, result.err);
+  }
+}
+
+TEST_CASE("a run outside any job ignores the TTL in a copied environment") {
+  RedisServer server;
+  const Launch launch = redlock(server, {"leader", "printenv", "REDLOCK_TTL_MS"});
+  CHECK(Launch(launch).env("REDLOCK_TTL_MS", "300000").run().out == "30000\n");
 }
 
 TEST_CASE("a retry with a short wait does not find a dead holder's lock for five minutes") {
