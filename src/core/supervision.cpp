@@ -475,7 +475,7 @@ void Supervision::handle_sigcont(const SignalArrived& signal) {
 
 /// Records the effect of a HUP, TERM, INT or QUIT on the result and the release.
 void Supervision::note_signal(const SignalArrived& signal) {
-  if (!signal.may_be_from_tree) signalled_at_ = now_;
+  signalled_at_ = now_;
   // COMMAND's status does not show that the signal may have interrupted the remaining work.
   if (status_) forwarded_signal_ = signal.number;
   if (signal.number == SIGHUP) {
@@ -485,8 +485,6 @@ void Supervision::note_signal(const SignalArrived& signal) {
 
   stop_requested_ = true;
   awaits_steps_ = false;
-  if (signal.may_be_from_tree) return;
-
   stopped_by_ = signal.number;
   stopped_at_ = std::min(stopped_at_, now_);
 }

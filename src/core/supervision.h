@@ -112,8 +112,6 @@ struct SignalArrived {
   bool from_kernel = false;           ///< from the terminal, its hang-up, or a timer
   bool delivered_to_command = false;  ///< the kernel also delivered it to COMMAND
   bool from_tree = false;             ///< sent by a process COMMAND started
-  /// Sent to COMMAND's process group by a process that has exited since, as by a step's `kill 0`.
-  bool may_be_from_tree = false;
 };
 
 using SupervisionInput =

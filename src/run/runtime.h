@@ -23,7 +23,6 @@
 #include "os/cgroup.h"
 #include "os/event_loop.h"
 #include "os/foreign_children.h"
-#include "os/group_witness.h"
 #include "os/signals.h"
 #include "os/terminal.h"
 #include "redis/dns_and_password_lookups.h"
@@ -68,7 +67,6 @@ class Runtime {
   void add_client(ServerIndex server, const redis::Url& url);
   client::LeaseTimeouts client_timeouts() const;
   bool may_be_duplicate(ServerIndex server) const;
-  void restore_terminal();
   void process_events();
   void detect_clock_jump();
   void feed(const core::RunInput& input);
@@ -78,7 +76,6 @@ class Runtime {
   void feed_termination_signals();
   void feed_signals();
   bool command_received(const os::Signal& signal) const;
-  bool may_be_from_tree(const os::Signal& signal) const;
   TimePoint wakeup() const;
   void perform(const core::RunEffect& effect);
   void suspend_self(int signal);
@@ -116,7 +113,6 @@ class Runtime {
   /// The user name for the token; empty without --note.
   const std::string user_;
   const guard::Spec guard_spec_;
-  std::optional<os::GroupWitness> witness_;
   std::unique_ptr<guard::Controller> guard_;
   /// The runner was continued after a suspension, and the core has not been notified yet.
   bool resumed_ = false;

@@ -161,35 +161,43 @@ TEST_CASE("for a delayed runner, a signal is a stop only if it was sent before t
   }
 }
 
-TEST_CASE("a job's own kill 0 is not a stop, but a kill from a process that has exited is") {
-  for (const std::string sender : {"kill 0", "sh -c 'kill 0'", ""}) {
+TEST_CASE("a signal is the job's own only if its sender is COMMAND, or still runs") {
+  const std::pair<std::string, bool> cases[] = {
+      {"kill 0", true}, {"(kill 0; : > $0/sent; eval \"$WAIT\")", true}, {"sh -c 'kill 0'", false}};
+  for (const auto& [sender, is_own] : cases) {
     CAPTURE(sender);
-    const StoppedJob job;
+    StoppedJob job;
     const std::string script = "trap '' TERM; touch $0/in; " + std::string(OnceJob::kBlock) + "\n" +
-                               sender + "\ntouch $0/sent; until [ -e $0/end ]; do sleep 0.05; done";
-    Run run = job.start(job.launch({"--pgrp", "share", "--ttl", "1h", "--once-for", "1"}, script));
+                               sender + "\n: > $0/sent; eval \"$WAIT\"";
+    Run run = job.start(job.launch({"--pgrp", "share", "--ttl", "1h", "--once-for", "1"}, script)
+                            .env("WAIT", "until [ -e $0/end ]; do sleep 0.05; done"));
 
-    // The runner reads the signal only after its sender has exited.
+    // The runner reads the signal only after a short-lived sender has exited.
     freeze(run.pid());
-    if (sender.empty())
-      CHECK_EXIT(Launch({"sh", "-c", "kill " + std::to_string(run.pid())}).run(), exit_with(0));
     touch(job.dir.file("go"));
     REQUIRE(wait_until([&job] { return exists(job.dir.file("sent")); }));
+    job.server.reset_counters();
     run.signal(SIGCONT);
+    run.run_until([&job] { return job.server.script_calls() > 0; });  // CONT causes a renewal
     touch(job.dir.file("end"));
 
-    CHECK_EXIT(run.wait(), sender.empty() ? killed_by(SIGTERM) : exit_with(0));
-    CHECK(job.runs_again() == sender.empty());
+    CHECK_EXIT(run.wait(), is_own ? exit_with(0) : killed_by(SIGTERM));
+    CHECK(contains(run.err(), "the attempt counts as failed") == !is_own);
+    CHECK(job.runs_again() == !is_own);
   }
 }
 
-TEST_CASE("a run in a shared process group leaves no helper process if it is killed") {
+TEST_CASE("TERM for a shared process group is a stop, even if its sender has exited") {
   const StoppedJob job;
-  Run run = job.start({"--pgrp", "share", "--once-for", "1"});
-  const std::vector<pid_t> children = children_of(run.pid());
-  CHECK(children.size() == 2);
-  run.signal(SIGKILL);
-  for (const pid_t child : children) CHECK(wait_until([child] { return !is_running(child); }));
+  Run run = job.start({"--pgrp", "share", "--ttl", "1h", "--once-for", "1"});
+  CHECK(children_of(run.pid()) == std::vector{run.guard()});
+
+  freeze(run.pid());
+  CHECK_EXIT(Launch({"sh", "-c", "kill -TERM -" + std::to_string(run.pid())}).run(), exit_with(0));
+  run.signal(SIGCONT);
+
+  CHECK_EXIT(run.wait(), killed_by(SIGTERM));
+  CHECK(job.runs_again());
 }
 
 }  // namespace

@@ -58,10 +58,8 @@ TEST_CASE("status 0 after TERM, INT or QUIT counts as that signal, and starts no
 }
 
 TEST_CASE("other signals, and those of the job itself, do not fail an attempt") {
-  for (const SignalArrived& signal : {kHangup,
-                                      {.number = SIGUSR1},
-                                      {.number = SIGTERM, .from_tree = true},
-                                      {.number = SIGTERM, .may_be_from_tree = true}})
+  for (const SignalArrived& signal :
+       {kHangup, {.number = SIGUSR1}, {.number = SIGTERM, .from_tree = true}})
     CHECK(result_of_attempt({signal, kExit0}).is_success());
 }
 
