@@ -232,7 +232,7 @@ endfunction()
 # The end-to-end tests mostly wait, so the unit tests are left to use the cores while the last of them finish.
 rr_start_early(1 "e2e\\..*" "(redis|valkey)-.*")
 rr_start_early(2 auto_ttl check_vs_runs held_or_paused_verdict lease_renewal lua_vs_job_model max_delay overdue quiet_cron_mail
-  quorum_during_job recipes_ci recipes_systemd script_cleanup stdout_and_stderr system_call_.* unkillable_processes wait_for_servers)
+  keeper quorum_during_job recipes_ci recipes_systemd script_cleanup stdout_and_stderr system_call_.* unkillable_processes wait_for_servers)
 rr_start_early(3 "model\\..*" liveness merge_property random)
 rr_start_early(4 cluster failed_requests lua_portability previous_release.* remind.* sentinel)
 set_tests_properties(layers layers.self_test PROPERTIES LABELS layers)

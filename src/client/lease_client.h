@@ -72,6 +72,9 @@ class LeaseClient {
   /// Queues a request. Requests on one connection execute in order; if the connection fails, all
   /// pending requests complete as `unknown`.
   void send(const core::Request& request);
+  /// Closes the connection without a word to the server, and fails its requests. A forked child
+  /// calls it, because it must not use its parent's connection.
+  void drop_connection() { fail_all(redis::transient("the connection was closed")); }
   /// Changes the timeouts, also for a connection attempt or a reply that is already pending.
   void set_timeouts(LeaseTimeouts timeouts);
   /// The error to report if the current connection attempt times out now; empty if there is none.

@@ -57,7 +57,7 @@ inline Duration tolerated_outage(const Timing& timing) {
 
 /// The estimated time that a busy host needs to kill one process of the tree.
 inline constexpr Duration kKillTimePerProcess = Duration::microseconds(1'500);
-/// A process that survives SIGKILL for kill_margin plus this time is reported as unkillable.
+/// A process that survives SIGKILL for kill_margin plus this time is reported as a survivor.
 inline constexpr Duration kKillTimeout = Duration::seconds(2);
 /// The guard is considered hung if it reports nothing for this long after it should have killed.
 inline constexpr Duration kGuardTimeout = kKillTimeout + Duration::seconds(1);

@@ -16,15 +16,17 @@ struct RunConfig {
   SupervisionConfig supervision;
 };
 
-using RunInput = std::variant<Begin, ServerLink, ServerReply, Notified, ClockJumped, Started,
-                              ExecFailed, StartDeclined, StartFailed, CommandEnded, ProcessesEnded,
-                              StopDeadlineReached, MaxRunReached, Unkillable, GuardDied,
-                              CommandStopped, CommandContinued, Resumed, SignalArrived, Tick>;
+using RunInput =
+    std::variant<Begin, ServerLink, ServerReply, Notified, ClockJumped, Started, ExecFailed,
+                 StartDeclined, StartFailed, CommandEnded, ProcessesEnded, StopDeadlineReached,
+                 MaxRunReached, Survivors, KeeperStarted, GuardDied, CommandStopped,
+                 CommandContinued, Resumed, SignalArrived, Tick>;
 
 /// The caller performs the alternatives from Send to Finish; the others report what has happened.
-using RunEffect = std::variant<Send, Spawn, Publish, StopTree, Forward, RecordDescendants,
-                               WorkRemains, EndLeftovers, KillGuard, KillTree, SuspendSelf, Finish,
-                               Granted, Extended, Lost, Retaken, GaveUp, Released, Suspended>;
+using RunEffect =
+    std::variant<Send, Spawn, Publish, StopTree, Forward, JobStopped, StartKeeper, LeaveSurvivors,
+                 EndLeftovers, KillGuard, KillTree, SuspendSelf, Finish, Granted, Extended, Lost,
+                 Retaken, GaveUp, Released, Suspended>;
 using RunEffects = std::vector<RunEffect>;
 
 class Run {

@@ -24,7 +24,7 @@ TimePoint StopSequence::kill_deadline(const Deadlines& deadlines) const {
   return deadlines.kill - kill_lead_time_;
 }
 
-TimePoint StopSequence::unkillable_from_now() const {
+TimePoint StopSequence::survivors_from_now() const {
   return now_ + kill_timeout_ + kill_lead_time_ * 2;
 }
 
@@ -50,6 +50,7 @@ void StopSequence::on(const GuardTick& tick) {
   const bool reaches_max_run = max_run_at_ <= now_ && state_ != State::killing;
   if (reaches_max_run) {
     effects_.push_back(StopEffect::report_max_run);
+    stopped_until_ = TimePoint::never();
     stop_by(now_ + grace_);
     max_run_at_ = TimePoint::never();
   }
@@ -60,7 +61,7 @@ void StopSequence::on(const GuardTick& tick) {
     case State::stopping:
       // A published kill deadline applies even during a longer grace period for another reason.
       if (std::min(kill_at_, kill_deadline(tick.deadlines)) <= now_) {
-        unkillable_at_ = unkillable_from_now();
+        survivors_at_ = survivors_from_now();
         state_ = State::killing;
         kill(StopEffect::kill_tree);
       } else if (crosses_now || reaches_max_run) {
@@ -81,29 +82,37 @@ void StopSequence::on(const GuardTick& tick) {
 /// Kills the leftover processes once their grace period has ended.
 void StopSequence::end_leftovers() {
   if (leftovers_kill_at_ > now_) return;
-  if (unkillable_at_.is_never()) unkillable_at_ = unkillable_from_now();
-  keep_killing(StopEffect::kill_session);
+  if (survivors_at_.is_never()) survivors_at_ = survivors_from_now();
+  keep_killing(StopEffect::kill_leftovers);
 }
 
 /// Sends the next round of SIGKILL if it is due, or gives up on the survivors.
 void StopSequence::keep_killing(StopEffect effect) {
-  if (unkillable_at_ > now_) {
+  if (survivors_at_ > now_) {
     if (next_round_ <= now_) kill(effect);
-  } else if (may_watch_ && has_work_) {
-    watch(StopEffect::report_unkillable);
-  } else {
-    end_with(StopEffect::report_unkillable);
+    return;
   }
+
+  // The runner may keep the lease for survivors other than daemons.
+  state_ = has_runner_ && !leftovers_ended_ ? State::watching : State::over;
+  effects_.push_back(StopEffect::report_survivors);
 }
 
 void StopSequence::on(const StopTree& stop) {
   if (state_ != State::killing) stop_by(stop.kill);
 }
 
+void StopSequence::on(const JobStopped& stopped) {
+  stopped_until_ = std::max(stopped_until_, stopped.until);
+  // The stop may have added leftover processes. No process gets the stop signal twice.
+  if (state_ == State::ending_leftovers && now_ < leftovers_kill_at_)
+    effects_.push_back(StopEffect::signal_leftovers);
+}
+
 void StopSequence::on(const RunnerGone&) {
   // Nobody renews the lease any more, so there is no reason to watch.
-  may_watch_ = false;
-  if (state_ == State::watching) return end_with(StopEffect::finish);
+  has_runner_ = false;
+  if (state_ == State::watching) return finish();
   if (state_ == State::killing) return;
 
   if (!past_stop_deadline_ && grace_ > Duration()) effects_.push_back(StopEffect::signal_tree);
@@ -116,36 +125,39 @@ void StopSequence::on(const TreeStatus& status) {
   if (round_began_ <= now_) next_round_ = std::max(next_round_, now_ + (now_ - round_began_));
   round_began_ = TimePoint::never();
 
-  const bool session_ended = status.main_ended && status.session_empty;
-  has_work_ = !session_ended || status.has_steps;
-  if (state_ == State::watching) {
-    if (!has_work_) end_with(StopEffect::finish);
-    return;
-  }
+  if (status.main_ended) exited_at_ = std::min(exited_at_, now_);
+  leftovers_ended_ = status.main_ended && status.leftovers_ended;
 
-  // Finish once the session is empty. After a stop the whole tree must be empty, because any
-  // remaining process could outlive the lease.
-  const bool normal_exit = state_ == State::guarding || state_ == State::ending_leftovers;
-  const bool is_finished = normal_exit ? session_ended : status.tree_empty;
-  if (is_finished && has_work_ && may_watch_ && leftover_ == Leftover::wait) {
-    watch(StopEffect::report_steps);
-  } else if (is_finished) {
-    end_with(StopEffect::finish);
-  } else if (state_ == State::guarding && status.main_ended) {
-    handle_leftovers();
-  }
+  // Once the guard has begun a stop, the whole tree must end, because any process could outlive the
+  // lease. Only daemons that have survived SIGKILL are left alone.
+  const bool needs_empty_tree = state_ == State::stopping || state_ == State::killing ||
+                                (status.awaits_runner && state_ != State::watching);
+  if (leftovers_ended_ && (status.tree_empty || !needs_empty_tree)) return finish();
+  if (state_ == State::guarding && status.main_ended && !leftovers_ended_) handle_leftovers(status);
 }
 
 void StopSequence::on(const KillLeadTime& lead_time) {
   kill_lead_time_ = lead_time.duration;
 }
 
-void StopSequence::handle_leftovers() {
-  if (leftovers_since_.is_never()) leftovers_since_ = now_;
-  if (leftover_ == Leftover::release) max_run_at_ = TimePoint::never();
+/// The current command of a stopped script needs time to end. The delay is limited to the grace
+/// period, because a server that the job has started may never end.
+bool StopSequence::delays_release() const {
+  return leftover_ == Leftover::release && is_stopped(now_);
+}
 
-  const Duration delay = leftover_ == Leftover::wait ? kWaitReportDelay : kLeftoverDelay;
-  if (now_ - leftovers_since_ < delay || leftovers_reported_) return;
+/// When the leftover processes are reported, and `leftover_` is applied.
+TimePoint StopSequence::leftover_policy_at() const {
+  if (leftover_ == Leftover::wait) return exited_at_ + kWaitReportDelay;
+  return exited_at_ + std::max(delays_release() ? grace_ : Duration(), kLeftoverDelay);
+}
+
+void StopSequence::handle_leftovers(const TreeStatus& status) {
+  if (leftover_ == Leftover::release) {
+    max_run_at_ = TimePoint::never();
+    if (status.awaits_runner) return;
+  }
+  if (now_ < leftover_policy_at() || leftovers_reported_) return;
 
   leftovers_reported_ = true;
   effects_.push_back(StopEffect::report_leftovers);
@@ -153,7 +165,7 @@ void StopSequence::handle_leftovers() {
     case Leftover::wait:
       break;
     case Leftover::release:
-      end_with(StopEffect::finish);
+      finish();
       break;
     case Leftover::kill:
       begin_ending_leftovers();
@@ -162,23 +174,18 @@ void StopSequence::handle_leftovers() {
 }
 
 void StopSequence::on(const EndLeftovers&) {
-  if (state_ == State::guarding && !leftovers_since_.is_never()) begin_ending_leftovers();
+  if (state_ == State::guarding && !exited_at_.is_never()) begin_ending_leftovers();
 }
 
 void StopSequence::begin_ending_leftovers() {
   state_ = State::ending_leftovers;
   leftovers_kill_at_ = now_ + grace_;
-  if (grace_ > Duration()) effects_.push_back(StopEffect::signal_session);
+  if (grace_ > Duration()) effects_.push_back(StopEffect::signal_leftovers);
 }
 
-void StopSequence::end_with(StopEffect effect) {
+void StopSequence::finish() {
   state_ = State::over;
-  effects_.push_back(effect);
-}
-
-void StopSequence::watch(StopEffect effect) {
-  state_ = State::watching;
-  effects_.push_back(effect);
+  effects_.push_back(StopEffect::finish);
 }
 
 void StopSequence::stop_by(TimePoint kill) {
@@ -197,16 +204,18 @@ TimePoint StopSequence::wakeup(const Deadlines& deadlines) const {
   switch (state_) {
     case State::ending_leftovers: {
       const TimePoint next = std::max(leftovers_kill_at_, next_round_);
-      return std::min(
-          {deadlines.stop, kill_deadline(deadlines), next, unkillable_at_, max_run_at_});
+      return std::min({deadlines.stop, kill_deadline(deadlines), next, survivors_at_, max_run_at_});
     }
-    case State::guarding:
+    case State::guarding: {
+      const TimePoint release = delays_release() ? leftover_policy_at() : TimePoint::never();
+      return std::min({kill_deadline(deadlines), deadlines.stop, max_run_at_, release});
+    }
     case State::stopping: {
       const TimePoint kill = std::min(kill_at_, kill_deadline(deadlines));
       return past_stop_deadline_ ? kill : std::min({kill, deadlines.stop, max_run_at_});
     }
     case State::killing:
-      return std::min(next_round_, unkillable_at_);
+      return std::min(next_round_, survivors_at_);
     case State::watching:
     case State::over:
       return TimePoint::never();

@@ -42,18 +42,7 @@ Ending ending_of(const GaveUp& gave_up) {
 /// Maximum wait for a renewal before suspending the runner or continuing COMMAND.
 constexpr Duration kMaxRenewalWait = Duration::milliseconds(200);
 
-/// Whether the default action terminates a process. Excludes PIPE, which our own output can raise.
-bool terminates_by_default(int signal) {
-  constexpr int kOthers[] = {SIGCHLD, SIGCONT, SIGPIPE, SIGTSTP,
-                             SIGTTIN, SIGTTOU, SIGURG,  SIGWINCH};
-  return std::ranges::count(kOthers, signal) == 0;
-}
-
 }  // namespace
-
-bool requests_termination(int signal) {
-  return signal == SIGTERM || signal == SIGINT || signal == SIGQUIT;
-}
 
 SupervisionEffects Supervision::step(TimePoint now, const SupervisionInput& input) {
   now_ = now;
@@ -65,7 +54,7 @@ SupervisionEffects Supervision::step(TimePoint now, const SupervisionInput& inpu
 
 bool Supervision::has_command() const {
   return state_ == State::running || state_ == State::stopping || state_ == State::killing ||
-         state_ == State::watching;
+         state_ == State::keeping;
 }
 
 void Supervision::on(const Granted& granted) {
@@ -98,7 +87,7 @@ void Supervision::on(const Extended& extended) {
 
 void Supervision::on(const Lost& lost) {
   valid_until_ = TimePoint::past();
-  if (state_ == State::watching) return stop_watching();
+  if (state_ == State::keeping) return leave_survivors();
   if (!has_command() || lost_ || config_.outlives_lease) return;
 
   lost_ = true;
@@ -145,8 +134,8 @@ void Supervision::on(const ExecFailed& failed) {
 
 void Supervision::on(const StartDeclined&) {
   if (!has_command()) return;
-  if (early_signal_ != 0) {
-    release({.ending = Ending::interrupted, .value = early_signal_}, kShortReleaseTimeout);
+  if (const int signal = signals_.last_fatal(); signal != 0) {
+    release({.ending = Ending::interrupted, .value = signal}, kShortReleaseTimeout);
     return;
   }
 
@@ -169,32 +158,27 @@ void Supervision::on(const StartFailed& failed) {
 void Supervision::on(const CommandEnded& ended) {
   if (!has_command()) return;
   status_ = ended.status;
-
-  // After a normal exit or a crash, a step may be a server or a helper that never ends.
-  const bool has_crashed =
-      status_->signalled && status_->value != SIGHUP && !requests_termination(status_->value);
-  awaits_steps_ = !has_crashed && now_ < signalled_at_ + kSignalWindow;
+  signals_.on_exit(std::min(ended.at, now_));
 
   // After a hangup of the terminal, send HUP to the processes that COMMAND leaves behind. The
   // kernel would do so when the session leader exits, but if that is the runner, it waits for them.
-  if (hung_up_) effects_.emplace_back(Forward{SIGHUP, Recipient::session});
+  if (signals_.command_missed_hangup()) effects_.emplace_back(Forward{SIGHUP, Recipient::session});
   // Apply --leftover kill here, because the guard does not do so during a grace period.
-  if (config_.leftover_signal != 0 && in_main_grace_period()) {
-    effects_.emplace_back(Forward{config_.leftover_signal, Recipient::all});
+  if (config_.leftover == Leftover::kill && in_main_grace_period()) {
+    effects_.emplace_back(Forward{config_.stop_signal, Recipient::all});
   }
 }
 
 void Supervision::on(const ProcessesEnded& ended) {
   if (!has_command()) return;
-  if (ended.has_steps && awaits_steps_ && has_lease()) return watch();
 
-  has_survivors_ = false;
-  ended_at_ = std::min(ended.at, now_);
+  ended_at_ = std::min({ended_at_, ended.at, now_});
+  signals_.on_end(ended_at_);
   // If the guard was delayed too, the processes may have outlived the lease unnoticed.
   if (ended_at_ >= valid_until_ && !unlocked_ && !config_.outlives_lease) lost_ = true;
   ended_under_lease_ = !lost_ && ended_at_ < valid_until_;
 
-  if (unkillable_) {
+  if (std::exchange(has_survivors_, false)) {
     release({.ending = Ending::survivors}, kReleaseTimeout);
   } else if (lost_) {
     release({.ending = Ending::lost}, kShortReleaseTimeout);
@@ -214,16 +198,19 @@ Verdict Supervision::command_verdict(bool had_pending_signal) const {
   }
 
   // A handler often exits with 0, as after `trap cleanup EXIT TERM`, although the work is not done.
-  if (config_.fails_if_stopped && stopped_by_ != 0 && status_->value == 0) {
-    const bool preceded_end = stopped_at_ <= ended_at_ || had_pending_signal;  // invariant (4)
+  const std::optional<StopCause>& stop = signals_.stop();
+  if (config_.fails_if_stopped && stop && !stop->may_be_reload && status_->value == 0) {
+    const bool preceded_end = stop->at <= ended_at_ || had_pending_signal;  // invariant (4)
     if (!preceded_end) return {.ending = Ending::command_exited};
-    return {
-        .ending = Ending::command_killed, .value = stopped_by_, .forwarded_signal = stopped_by_};
+    return {.ending = Ending::command_killed,
+            .value = stop->signal,
+            .forwarded_signal = stop->signal,
+            .is_stopped_attempt = true};
   }
 
   return {.ending = Ending::command_exited,
           .value = status_->value,
-          .forwarded_signal = forwarded_signal_};
+          .forwarded_signal = signals_.forwarded()};
 }
 
 void Supervision::on(const StopDeadlineReached&) {
@@ -240,36 +227,31 @@ void Supervision::on(const MaxRunReached&) {
   if (state_ == State::running) state_ = State::stopping;
 }
 
-void Supervision::on(const Unkillable& unkillable) {
+void Supervision::on(const Survivors& survivors) {
   if (!has_command()) return;
-  unkillable_ = has_survivors_ = true;
+  has_survivors_ = true;
+  // The runner and the keeper both store the result, which must be the same.
+  ended_at_ = now_;
 
-  // Do not delay the sender of a signal, such as a shutdown. Nor wait for the leftover processes of
-  // a job that has ended by itself, which may never exit.
-  if (unkillable.is_watched && max_run_reached_ && !stop_requested_ && has_lease()) return watch();
-  stop_watching();
+  // Without --max-run, they may be leftover processes of a finished job, which may never exit.
+  if (!survivors.is_watched || !max_run_reached_ || !has_lease()) return leave_survivors();
+  state_ = State::keeping;
+  effects_.emplace_back(StartKeeper{});
 }
 
-void Supervision::watch() {
-  state_ = State::watching;
-  effects_.emplace_back(WorkRemains{.is_unkillable = unkillable_, .is_awaited = true});
+void Supervision::on(const KeeperStarted&) {
+  if (state_ == State::keeping) release({.ending = Ending::survivors}, kShortReleaseTimeout);
 }
 
-/// Ends the run although processes remain.
-void Supervision::stop_watching() {
-  effects_.emplace_back(WorkRemains{.is_unkillable = unkillable_});
-  if (unkillable_) return release({.ending = Ending::survivors}, kShortReleaseTimeout);
-  on(ProcessesEnded{});
-}
-
-TimePoint Supervision::watch_ends_at() const {
-  return state_ == State::watching && !max_run_reached_ ? max_run_at_ : TimePoint::never();
+void Supervision::leave_survivors() {
+  effects_.emplace_back(LeaveSurvivors{});
+  release({.ending = Ending::survivors}, kShortReleaseTimeout);
 }
 
 void Supervision::on(const GuardDied&) {
   if (!has_command()) return;
   lost_ = true;
-  if (state_ == State::watching) return stop_watching();
+  if (state_ == State::keeping) return leave_survivors();
 
   state_ = State::killing;
   effects_.emplace_back(KillTree{});
@@ -279,10 +261,6 @@ void Supervision::on(const Tick&) {
   if (abandon_at() <= now_) effects_.emplace_back(Abandon{});
   if (!has_command()) return;
   if (state_ == State::running && pending_.until <= now_) perform_pending();
-  if (watch_ends_at() <= now_) {
-    max_run_reached_ = true;
-    return stop_watching();
-  }
 
   if (unnoticed_kill_at() <= now_) kill_noticed_at_ = now_;
   if (guard_overdue_at() <= now_) {
@@ -311,8 +289,8 @@ TimePoint Supervision::guard_overdue_at() const {
 /// minutes that --ttl auto has added to the lease.
 TimePoint Supervision::abandon_at() const {
   if (state_ != State::releasing) return TimePoint::never();
-  const bool ended_by_hangup = !verdict_.is_success() && ended_at_ < sighup_at_ + kSignalWindow;
-  return signalled_in_release_ || ended_by_hangup ? default_release_end_ : TimePoint::never();
+  const bool has_failed_by_stop = signals_.stop() && !verdict_.is_success();
+  return signalled_in_release_ || has_failed_by_stop ? default_release_end_ : TimePoint::never();
 }
 
 void Supervision::release(Verdict verdict, Duration limit) {
@@ -330,8 +308,8 @@ void Supervision::release(Verdict verdict, Duration limit) {
   default_release_end_ = std::max(now_ + limit, valid_until_ - config_.timing.auto_extension);
 
   // Retry storing the result for as long as the lease is valid, to survive a restart or a failover.
-  const bool urgent =
-      lost_ || stop_requested_ || has_survivors_ || verdict.ending == Ending::interrupted;
+  const bool urgent = lost_ || signals_.has_termination() || has_survivors_ ||
+                      verdict.ending == Ending::interrupted;
   if (!urgent) limit = std::max(limit, valid_until_ - now_);
 
   // The history records a COMMAND that failed to start, but not one that a signal cancelled.
@@ -360,8 +338,7 @@ void Supervision::finish(Verdict verdict) {
 
 TimePoint Supervision::wakeup() const {
   const TimePoint pending = state_ == State::running ? pending_.until : TimePoint::never();
-  return std::min(
-      {unnoticed_kill_at(), guard_overdue_at(), pending, abandon_at(), watch_ends_at()});
+  return std::min({unnoticed_kill_at(), guard_overdue_at(), pending, abandon_at()});
 }
 
 // --- signals and job control ---------------------------------------------------------------------
@@ -432,7 +409,7 @@ void Supervision::on(const SignalArrived& signal) {
       break;
     case State::releasing:
       // COMMAND has ended. The first signal only sets abandon_at(); the second acts at once.
-      if (!requests_termination(signal.number) && signal.number != SIGHUP) break;
+      if (!may_stop_job(signal.number)) break;
       if (signalled_in_release_) effects_.emplace_back(Abandon{});
       signalled_in_release_ = true;
       break;
@@ -440,12 +417,7 @@ void Supervision::on(const SignalArrived& signal) {
       // Signals are forwarded during the grace period of --max-run, but not after a loss.
       if (!lost_) forward_signal(signal);
       break;
-    case State::watching:
-      // A hangup does not end the wait, because it often causes several HUPs.
-      if (!requests_termination(signal.number) || signal.from_tree) break;
-      note_signal(signal);
-      stop_watching();
-      break;
+    case State::keeping:
     case State::killing:
     case State::done:
       break;
@@ -473,37 +445,19 @@ void Supervision::handle_sigcont(const SignalArrived& signal) {
   }
 }
 
-/// Records the effect of a HUP, TERM, INT or QUIT on the result and the release.
-void Supervision::note_signal(const SignalArrived& signal) {
-  signalled_at_ = now_;
-  // COMMAND's status does not show that the signal may have interrupted the remaining work.
-  if (status_) forwarded_signal_ = signal.number;
-  if (signal.number == SIGHUP) {
-    sighup_at_ = now_;
-    return;
-  }
-
-  stop_requested_ = true;
-  awaits_steps_ = false;
-  stopped_by_ = signal.number;
-  stopped_at_ = std::min(stopped_at_, now_);
-}
-
 void Supervision::forward_signal(const SignalArrived& signal) {
   if (signal.number == SIGCONT) return handle_sigcont(signal);
   // Do not echo a signal back to the process tree that sent it.
   if (signal.from_tree) return;
 
-  const bool may_end_job = requests_termination(signal.number) || signal.number == SIGHUP;
-  if (may_end_job) note_signal(signal);
-  if (status_) return forward_to_leftovers(signal);
+  const bool was_stopped = signals_.stop().has_value();
+  signals_.add(now_, signal);
+  // This precedes the signal, on which programs such as su(1) make orphans of their children.
+  if (may_stop_job(signal.number))
+    effects_.emplace_back(
+        JobStopped{signal.number == SIGHUP ? now_ + kHupWindow : TimePoint::never()});
 
-  // Report the signal in the verdict, unless it comes from a key press, which interactive programs
-  // handle without exiting.
-  if (requests_termination(signal.number) && !signal.from_kernel) forwarded_signal_ = signal.number;
-  // Keep a signal from before the start, even if COMMAND got it: the start may yet be declined.
-  if (!started_ && terminates_by_default(signal.number)) early_signal_ = signal.number;
-  if (may_end_job) effects_.emplace_back(RecordDescendants{.adopts = signal.number != SIGHUP});
+  if (status_) return forward_to_leftovers(signal, was_stopped);
   if (signal.delivered_to_command) return;
 
   switch (signal.number) {
@@ -511,10 +465,6 @@ void Supervision::forward_signal(const SignalArrived& signal) {
     case SIGINT:
     case SIGQUIT:
       forward_termination(signal.number);
-      break;
-    case SIGHUP:
-      hung_up_ = hung_up_ || signal.from_kernel;
-      effects_.emplace_back(Forward{signal.number, Recipient::main});
       break;
     case SIGTSTP:
       // In its own process group COMMAND is not subject to terminal job control, so forward only a
@@ -561,18 +511,24 @@ bool Supervision::in_main_grace_period() const {
 
 /// Handles a signal after COMMAND has exited. ^C terminates the leftover processes instead of being
 /// forwarded, because those that a shell has started in the background ignore INT and QUIT.
-void Supervision::forward_to_leftovers(const SignalArrived& signal) {
+void Supervision::forward_to_leftovers(const SignalArrived& signal, bool was_stopped) {
   const bool from_terminal = signal.from_kernel && config_.shares_terminal;
   const bool terminates = requests_termination(signal.number);
 
   if (terminates && in_main_grace_period()) {
     effects_.emplace_back(Forward{signal.number, Recipient::all});
-  } else if (terminates && (from_terminal || config_.kill_after_signal)) {
-    effects_.emplace_back(EndLeftovers{});
   } else if (from_terminal && signal.number == SIGTSTP) {
     after_renewal(Pending::Action::suspend, signal.number);
-  } else if (terminates || signal.number == SIGHUP) {
-    effects_.emplace_back(Forward{signal.number, Recipient::session});
+  } else if (was_stopped && config_.leftover == Leftover::release) {
+    // The wait ends soon, and a second ^C or HUP must not end a server that is meant to remain.
+  } else if (terminates && (from_terminal || config_.kill_after_signal)) {
+    effects_.emplace_back(EndLeftovers{});
+  } else if (may_stop_job(signal.number)) {
+    // The signal that stops a job stays in its session, because a parent such as su(1) passes it
+    // on. So does HUP, which is what a process leaves the session to avoid.
+    const bool is_repeated = was_stopped && terminates;
+    effects_.emplace_back(
+        Forward{signal.number, is_repeated ? Recipient::leftovers : Recipient::session});
   }
 }
 

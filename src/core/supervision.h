@@ -12,7 +12,7 @@
 //     precedence.
 // (4) The result depends on when the processes have ended, not on when the runner learns of it.
 //     The caller must therefore pass the guard's pending events before a Tick.
-// (5) The state `watching` only delays the release. It causes no signal to any process.
+// (5) The state `keeping` only delays the release. It causes no signal to any process.
 #pragma once
 
 #include <optional>
@@ -22,17 +22,11 @@
 #include "base/time.h"
 #include "core/deadlines.h"
 #include "core/lease.h"
+#include "core/received_signals.h"
 #include "core/stop_sequence.h"
 #include "core/verdict.h"
 
 namespace redlock::core {
-
-/// Whether the signal conventionally requests termination; COMMAND defines what the others mean.
-bool requests_termination(int signal);
-
-/// A COMMAND that exits within this time after a HUP, or another signal that it may survive, counts
-/// as ended by that signal. Otherwise the HUP has asked for a reload.
-inline constexpr Duration kSignalWindow = Duration::seconds(10);
 
 /// How long the lock stays taken after a success with --once-per: 90 % of the period. By then every
 /// host has tried for this period, and none for the next.
@@ -55,10 +49,10 @@ struct SupervisionConfig {
   bool kill_after_signal = false;
   /// --forward main: while COMMAND runs, no other process gets a forwarded termination signal.
   bool forwards_to_main = false;
-  /// Status 0 after TERM, INT or QUIT counts as termination by that signal.
+  /// Status 0 of a stopped job counts as termination by that signal, unless it may be a reload.
   bool fails_if_stopped = false;
-  /// The stop signal with --leftover kill, otherwise 0.
-  int leftover_signal = 0;
+  Leftover leftover = Leftover::wait;
+  int stop_signal = SIGTERM;
   /// COMMAND shares our process group and terminal, so it receives ^C etc. from the kernel.
   bool shares_terminal = false;
 };
@@ -79,25 +73,26 @@ struct StartFailed {
 };
 struct CommandEnded {
   CommandStatus status;
-};
-/// No process is left for which the lease has to be kept, except perhaps for steps.
-struct ProcessesEnded {
   /// When that was observed; never() stands for the time of this input.
   TimePoint at = TimePoint::never();
-  /// By then, the runner may have had a TERM, INT or QUIT that it had not read yet.
+};
+/// No process is left for which the lease has to be kept.
+struct ProcessesEnded {
+  TimePoint at = TimePoint::never();  ///< as in CommandEnded
+  /// By then, the runner may have had a HUP, TERM, INT or QUIT that it had not read yet.
   bool had_pending_signal = false;
-  /// Steps are alive (see core/stop_sequence.h). This input is repeated once they have exited.
-  bool has_steps = false;
 };
 /// The guard reached the stop deadline.
 struct StopDeadlineReached {};
 /// The guard has begun to stop the processes because of --max-run.
 struct MaxRunReached {};
 /// Processes have survived SIGKILL, and the guard sends no more signals.
-struct Unkillable {
+struct Survivors {
   /// Not all of them are daemons. ProcessesEnded follows once the others have exited.
   bool is_watched = false;
 };
+/// The keeper has taken over the lease, so this process ends its run; see StartKeeper.
+struct KeeperStarted {};
 /// The guard exited without reporting the end of the processes.
 struct GuardDied {};
 /// COMMAND was stopped by TSTP, TTIN, TTOU or STOP.
@@ -107,18 +102,12 @@ struct CommandStopped {
 struct CommandContinued {};
 /// The runner continues after SuspendSelf.
 struct Resumed {};
-struct SignalArrived {
-  int number = 0;
-  bool from_kernel = false;           ///< from the terminal, its hang-up, or a timer
-  bool delivered_to_command = false;  ///< the kernel also delivered it to COMMAND
-  bool from_tree = false;             ///< sent by a process COMMAND started
-};
 
 using SupervisionInput =
     std::variant<Granted, Extended, Lost, GaveUp, Released, Suspended, Started, ExecFailed,
                  StartDeclined, StartFailed, CommandEnded, ProcessesEnded, StopDeadlineReached,
-                 MaxRunReached, Unkillable, GuardDied, CommandStopped, CommandContinued, Resumed,
-                 SignalArrived, Tick>;
+                 MaxRunReached, Survivors, KeeperStarted, GuardDied, CommandStopped,
+                 CommandContinued, Resumed, SignalArrived, Tick>;
 
 // Effects.
 /// Starts COMMAND. `attempt` is 0 if it runs without a lock.
@@ -138,31 +127,23 @@ enum class Recipient {
   main,                ///< COMMAND itself
   main_then_continue,  ///< the same, followed by SIGCONT to its session
   session,             ///< its session
-  all,                 ///< also the processes that have left it
+  leftovers,           ///< its leftover processes, which may be in other sessions
+  all,                 ///< the whole tree
 };
 struct Forward {
   int signal = 0;
   Recipient to = Recipient::session;
 };
-/// Records COMMAND's current descendants in other sessions. It precedes a forwarded HUP, TERM, INT
-/// or QUIT, on which programs such as su(1) orphan their children.
-struct RecordDescendants {
-  /// They count as part of COMMAND's session. Otherwise they are only steps, which get no signal.
-  bool adopts = false;
-};
-/// Processes of the job are alive, and get no more signals. If the run waits for them but gives up,
-/// this effect is repeated.
-struct WorkRemains {
-  /// They have survived SIGKILL. Otherwise they are steps.
-  bool is_unkillable = false;
-  /// The lease is renewed until they have exited.
-  bool is_awaited = false;
-};
+/// Fork the *keeper*, a copy of the runner that renews the lease until the survivors have exited.
+/// Pass KeeperStarted in the original process, whose exit tells its caller of the failure.
+struct StartKeeper {};
+/// The run ends beside survivors, and its lock is left to expire.
+struct LeaveSurvivors {};
 /// Kill the guard, which has failed: it is still blocked between fork and exec at the stop deadline
 /// (a hung file system), or the tree has outlived the kill deadline (the guard was stopped). This
 /// also kills COMMAND, unless that is blocked in the kernel; the runner inherits the rest.
 struct KillGuard {};
-/// The guard has died, so the runner kills the tree itself, until ProcessesEnded or Unkillable.
+/// The guard has died, so the runner kills the tree itself, until ProcessesEnded or Survivors.
 struct KillTree {};
 /// Stop the runner with `signal`, because COMMAND has stopped or the runner got SIGTSTP; the shell
 /// then regains the terminal. Once the runner continues, the caller must pass Resumed to step().
@@ -173,9 +154,10 @@ struct Finish {
   Verdict verdict;
 };
 
-using SupervisionEffect = std::variant<Spawn, Publish, StopTree, Forward, RecordDescendants,
-                                       WorkRemains, EndLeftovers, KillGuard, KillTree, SuspendSelf,
-                                       RenewNow, Suspend, TryAgain, Release, Abandon, Finish>;
+using SupervisionEffect =
+    std::variant<Spawn, Publish, StopTree, Forward, JobStopped, StartKeeper, LeaveSurvivors,
+                 EndLeftovers, KillGuard, KillTree, SuspendSelf, RenewNow, Suspend, TryAgain,
+                 Release, Abandon, Finish>;
 using SupervisionEffects = std::vector<SupervisionEffect>;
 
 class Supervision {
@@ -185,7 +167,7 @@ class Supervision {
     running,    ///< the guard runs COMMAND
     stopping,   ///< COMMAND must stop: lease lost or --max-run reached
     killing,    ///< the guard has died and the runner kills the process tree
-    watching,   ///< the lease is kept for steps or unkillable processes; see WorkRemains
+    keeping,    ///< the lease is kept for survivors; see StartKeeper
     releasing,  ///< COMMAND has ended; the lease is being released
     done,
   };
@@ -201,6 +183,7 @@ class Supervision {
   /// Whether all processes have ended before the lease was lost or has expired.
   bool ended_under_lease() const { return ended_under_lease_; }
   bool max_run_reached() const { return max_run_reached_; }
+  const ReceivedSignals& signals() const { return signals_; }
 
  private:
   void on(const Granted& granted);
@@ -217,7 +200,8 @@ class Supervision {
   void on(const ProcessesEnded& ended);
   void on(const StopDeadlineReached&);
   void on(const MaxRunReached&);
-  void on(const Unkillable& unkillable);
+  void on(const Survivors& survivors);
+  void on(const KeeperStarted&);
   void on(const GuardDied&);
   void on(const CommandStopped& stopped);
   void on(const CommandContinued&);
@@ -240,21 +224,17 @@ class Supervision {
   bool has_command() const;
   bool has_lease() const { return !lost_ && now_ < valid_until_; }
   Verdict command_verdict(bool had_pending_signal) const;
-  void watch();
-  void stop_watching();
-  /// When --max-run ends the wait for steps; never() in any other state.
-  TimePoint watch_ends_at() const;
+  void leave_survivors();
   /// When SIGKILL is due for --max-run or a forwarded signal; never() once that has been noticed.
   TimePoint unnoticed_kill_at() const;
   /// When a guard that has not reported the end of the processes is to be killed.
   TimePoint guard_overdue_at() const;
   /// When the release is abandoned because of a first signal; never() without one.
   TimePoint abandon_at() const;
-  void note_signal(const SignalArrived& signal);
   void forward_signal(const SignalArrived& signal);
   void forward_termination(int signal);
   bool in_main_grace_period() const;
-  void forward_to_leftovers(const SignalArrived& signal);
+  void forward_to_leftovers(const SignalArrived& signal, bool was_stopped);
   void on_signal_while_waiting(int signal);
   void handle_sigcont(const SignalArrived& signal);
   void after_renewal(Pending::Action action, int signal);
@@ -290,25 +270,15 @@ class Supervision {
   /// whatever has delayed the runner, such as `docker pause`, may have delayed the guard too.
   TimePoint kill_noticed_at_ = TimePoint::never();
   bool guard_killed_ = false;   ///< KillGuard was emitted
-  bool awaits_steps_ = false;   ///< a signal has ended COMMAND, so its steps are unfinished work
-  bool unkillable_ = false;     ///< Unkillable was reported
-  bool has_survivors_ = false;  ///< the same, and ProcessesEnded has not followed
+  bool has_survivors_ = false;  ///< from Survivors until ProcessesEnded
+
+  // The release.
+  bool signalled_in_release_ = false;  ///< the next termination signal abandons it
+  /// When it would end if --ttl auto had not extended the lease.
+  TimePoint default_release_end_ = TimePoint::never();
 
   // Signals and job control.
-  /// A terminating signal that arrived before exec, when there may have been no process to get it.
-  int early_signal_ = 0;
-  int forwarded_signal_ = 0;  ///< see Verdict::forwarded_signal
-  /// TERM, INT or QUIT arrived while COMMAND ran: the sender is waiting for this process to exit.
-  bool stop_requested_ = false;
-  /// The last such signal that the job has not sent itself, or 0, and when the first was read.
-  int stopped_by_ = 0;
-  TimePoint stopped_at_ = TimePoint::never();
-  TimePoint signalled_at_ = TimePoint::past();  ///< when the last such signal or HUP was read
-  TimePoint sighup_at_ = TimePoint::past();     ///< the last HUP that arrived while COMMAND ran
-  bool signalled_in_release_ = false;  ///< the next termination signal abandons the release
-  /// When the release would end if --ttl auto had not extended the lease.
-  TimePoint default_release_end_ = TimePoint::never();
-  bool hung_up_ = false;  ///< the terminal has hung up, and the kernel has sent HUP only to us
+  ReceivedSignals signals_;
   bool command_stopped_ = false;  ///< between CommandStopped and CommandContinued
   /// After ^Z, which does not reach COMMAND's process group, we have sent SIGSTOP to its whole
   /// session. SIGCONT must therefore go to all of it.

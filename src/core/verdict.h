@@ -36,9 +36,11 @@ struct Verdict {
   int value = 0;
   bool dumped_core = false;
   /// command_exited: the TERM, INT or QUIT that another process sent while COMMAND ran, or the
-  /// last such signal or HUP for its leftover processes. command_killed: the same as `value` if
-  /// COMMAND has exited with 0; see SupervisionConfig::fails_if_stopped. Otherwise 0.
+  /// last such signal or HUP for its leftover processes. For a stopped attempt, the same as
+  /// `value`. Otherwise 0.
   int forwarded_signal = 0;
+  /// command_killed, although COMMAND has exited with 0; see SupervisionConfig::fails_if_stopped.
+  bool is_stopped_attempt = false;
 
   bool is_success() const { return ending == Ending::command_exited && value == 0; }
 };
@@ -58,7 +60,7 @@ inline constexpr const char* kResultNames[] = {
 /// The result of a run as stored in the servers' history.
 struct RunEnd {
   Verdict verdict;
-  /// From the acquisition until the last process of the session exited.
+  /// From the acquisition until the last leftover process exited.
   Duration took;
   /// The lease was lost, but COMMAND kept running.
   bool lost_lock = false;

@@ -6,6 +6,7 @@
 
 #include <cstddef>
 #include <memory>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -42,11 +43,11 @@ class Controller {
   int fd() const { return link_.get(); }
   /// The events since the last call, including the guard's death. Does not wait for new ones.
   std::vector<core::RunInput> read();
-  /// Whether the guard has reported leftover processes since the last call.
-  bool take_leftover_report() { return std::exchange(leftovers_reported_, false); }
-  /// The leftover processes, steps or unkillable processes that were reported since the last call.
-  std::vector<pid_t> take_survivors() { return std::exchange(survivors_, {}); }
-  /// After ProcessesEnded, the first few processes that have left COMMAND's session and still run.
+  /// The first few leftover processes, if the guard has reported them since the last call.
+  std::optional<std::vector<pid_t>> take_leftovers() { return std::exchange(leftovers_, {}); }
+  /// After Survivors, the first few of them.
+  const std::vector<pid_t>& survivors() const { return survivors_; }
+  /// After ProcessesEnded, the first few daemons that still run.
   std::vector<pid_t> take_daemons() { return std::exchange(daemons_, {}); }
 
   /// COMMAND was not started because it could not be moved to its cgroup.
@@ -62,12 +63,12 @@ class Controller {
   void publish(const core::Publish& request, TimePoint now);
   void stop(const core::StopTree& request);
   void forward(const core::Forward& request);
-  void record_descendants(const core::RecordDescendants& request) {
-    send({.type = Request::Type::record_descendants, .number = request.adopts ? 1 : 0});
+  void report_stop(const core::JobStopped& stopped) {
+    send({.type = Request::Type::job_stopped, .time = stopped.until.ns()});
   }
   void end_leftovers() { send({.type = Request::Type::end_leftovers}); }
-  /// Call after CommandEnded, once the signals that preceded it have been forwarded.
-  void acknowledge_exit();
+  /// Call after CommandEnded, once the signals that preceded it have been passed on.
+  void acknowledge_exit() { send({.type = Request::Type::exit_seen}); }
 
   /// False as soon as the guard starts to exit, because the runner may then adopt its children.
   bool alive() const;
@@ -108,9 +109,9 @@ class Controller {
   /// The signals that command_at() has taken as delivered before the guard reported the start.
   std::uint64_t assumed_delivered_ = 0;
   bool reaped_ = false;
-  bool leftovers_reported_ = false;
   bool cgroup_refused_ = false;
   bool adopts_orphans_ = true;
+  std::optional<std::vector<pid_t>> leftovers_;
   std::vector<pid_t> survivors_;
   std::vector<pid_t> daemons_;
   TimePoint check_exec_at_ = TimePoint::never();

@@ -20,7 +20,7 @@ namespace {
 /// polled. The interval starts short, because most exit within milliseconds.
 constexpr Duration kMinPollInterval = Duration::milliseconds(1);
 constexpr Duration kMaxPollInterval = Duration::milliseconds(500);
-constexpr Duration kStepPollInterval = Duration::milliseconds(250);
+constexpr Duration kSessionPollInterval = Duration::milliseconds(250);
 
 /// Switches to real-time priority if permitted, or else to the lowest nice value. A fair CPU share
 /// cannot stop a fork storm on a busy host, and with autogroups the nice value does not raise it.
@@ -43,6 +43,8 @@ os::Scope scope_of(core::Recipient recipient) {
       return os::Scope::main;
     case core::Recipient::session:
       return os::Scope::session;
+    case core::Recipient::leftovers:
+      return os::Scope::leftovers;
     case core::Recipient::all:
       return os::Scope::tree;
   }
@@ -66,53 +68,47 @@ Enforcer::Enforcer(const os::TreeSpec& tree, int stop_signal, core::StopSequence
       kill_margin_(kill_margin) {}
 
 void Enforcer::tick(TimePoint now, const core::Deadlines& deadlines) {
+  // COMMAND has outlived a HUP, so the processes of the recorded sessions may become daemons.
+  if (!sequence_.is_stopped(now)) tree_.forget_recorded_sessions();
+
   // An exit that is first seen after the kill deadline may be due to it: see SpawnSpec::kill_at.
   const bool may_have_ended = now < deadlines.kill || only_daemons_left_;
   if (may_have_ended && sequence_.wakeup(deadlines) <= now) finish_if_ended(now);
 
   feed(now, core::GuardTick{deadlines});
   if (poll_at_ <= now) update_status(now);
-  if (steps_expire_at_ <= now) refresh_steps(now);
+  if (poll_sessions_at_ <= now) poll_sessions(now);
 }
 
-void Enforcer::poll_steps(TimePoint now) {
-  polls_steps_ = true;
-  steps_expire_at_ = now + kStepPollInterval;
-}
+void Enforcer::poll_sessions(TimePoint now) {
+  poll_sessions_at_ = TimePoint::never();
+  if (sequence_.state() != core::StopSequence::State::guarding || exit_reported_) return;
 
-void Enforcer::record_descendants(TimePoint now, const core::RecordDescendants& request) {
-  if (request.adopts) {
-    tree_.adopt_descendants();
-  } else {
-    tree_.add_steps();
-  }
-
-  // Keep the record while the signal takes effect, which can make orphans of the steps.
-  steps_expire_at_ = now + core::kSignalWindow;
-}
-
-void Enforcer::refresh_steps(TimePoint now) {
-  steps_expire_at_ = TimePoint::never();
-  const bool is_guarding = sequence_.state() == core::StopSequence::State::guarding;
-  if (!is_guarding || exit_reported_) return;
-  if (!polls_steps_) return tree_.forget_steps();
-
-  tree_.refresh_steps();
+  tree_.poll_sessions();
   // Listing a large tree is slow, so it may use only 1% of the time.
-  steps_expire_at_ = now + std::max(kStepPollInterval, (os::boot_now() - now) * 100);
+  poll_sessions_at_ = now + std::max(kSessionPollInterval, (os::boot_now() - now) * 100);
+}
+
+void Enforcer::on_job_stopped(TimePoint now, const core::JobStopped& stopped) {
+  tree_.record_sessions();
+  feed(now, stopped);
 }
 
 void Enforcer::finish_if_ended(TimePoint now) {
-  waits_for_daemons_ = false;
-  // A listing is slow in a fork storm, so skip it if COMMAND is alive or the stop has begun.
   tree_.command().poll_exit();
-  if (tree_.command().exit() && sequence_.ends_session_only()) update_status(now);
+  if (!tree_.command().exit()) return;
+
+  // A signal from now on has not ended COMMAND, whose orphans in other sessions are daemons.
+  awaits_runner_ = false;
+  tree_.forget_polled_sessions();
+  // A listing is slow in a fork storm, so skip it if the stop has begun.
+  if (sequence_.spares_daemons()) update_status(now);
 }
 
 void Enforcer::on_children(TimePoint now) {
   // Only the latest state change is visible; a later one raises another SIGCHLD.
   if (const std::optional<int> signal = tree_.command().poll_stop_change()) {
-    listener_({.type = Event::Type::stop_changed, .number = *signal});
+    listener_({.type = Event::Type::stop_changed, .signal = *signal});
   }
   update_status(now);
 }
@@ -128,7 +124,7 @@ void Enforcer::forward(TimePoint now, const core::Forward& request) {
     outer_stop_signal_ = request.signal;
     // A stop signal such as USR1 is otherwise forwarded only to COMMAND.
     signaler_.stop(now, request.signal,
-                   request.to == core::Recipient::main ? os::Scope::session : scope);
+                   request.to == core::Recipient::main ? os::Scope::leftovers : scope);
     stop_daemons_for_outer_run(now);
   } else if (is_stop_signal) {
     signaler_.forward_stop_signal(now, request.signal, scope);
@@ -156,21 +152,21 @@ void Enforcer::complete_forwarded_stop(const core::TreeStatus& status) {
   const bool is_killing = sequence_.state() == core::StopSequence::State::killing;
   if (!has_only_forwarded || is_killing || !is_outer_run_stopping()) return;
 
-  signaler_.complete_stop(stop_signal_, status.main_ended ? os::Scope::session : os::Scope::main);
+  signaler_.complete_stop(stop_signal_, status.main_ended ? os::Scope::leftovers : os::Scope::main);
 }
 
 void Enforcer::feed(TimePoint now, const core::StopInput& input) {
   for (const core::StopEffect effect : sequence_.step(now, input)) {
     switch (effect) {
       case core::StopEffect::report_leftovers:
-        listener_({.type = Event::Type::leftovers, .pids = list_alive(os::TreePart::session)});
+        listener_({.type = Event::Type::leftovers, .pids = list_alive(os::TreePart::leftovers)});
         break;
-      case core::StopEffect::kill_session:
-        signaler_.signal(SIGKILL, os::Scope::session);
+      case core::StopEffect::kill_leftovers:
+        signaler_.signal(SIGKILL, os::Scope::leftovers);
         update_status(now);
         break;
-      case core::StopEffect::signal_session:
-        signaler_.stop(now, stop_signal_, os::Scope::session);
+      case core::StopEffect::signal_leftovers:
+        signaler_.stop(now, stop_signal_, os::Scope::leftovers);
         break;
       case core::StopEffect::signal_tree: {
         try_raise_priority();
@@ -191,19 +187,15 @@ void Enforcer::feed(TimePoint now, const core::StopInput& input) {
         break;
       case core::StopEffect::report_max_run:
         listener_({.type = Event::Type::max_run});
-        tree_.add_steps();
+        tree_.record_sessions();
         break;
-      case core::StopEffect::report_unkillable: {
-        const auto part = sequence_.ends_session_only() ? os::TreePart::session : os::TreePart::all;
-        listener_({.type = Event::Type::unkillable,
-                   .number = is_watching() ? 1 : 0,
+      case core::StopEffect::report_survivors: {
+        const auto part = sequence_.spares_daemons() ? os::TreePart::leftovers : os::TreePart::all;
+        listener_({.type = Event::Type::survivors,
+                   .is_watched = is_watching(),
                    .pids = list_alive(part)});
         break;
       }
-      case core::StopEffect::report_steps:
-        report_daemons();
-        listener_({.type = Event::Type::steps, .pids = list_alive(os::TreePart::steps)});
-        break;
       case core::StopEffect::finish:
         if (only_daemons_left_) report_daemons();
         listener_({.type = Event::Type::finished});
@@ -217,9 +209,10 @@ void Enforcer::report_exit() {
   exit_reported_ = true;
 
   const os::ChildExit& end = *tree_.command().exit();
-  Event::Type type = Event::Type::exited;
-  if (end.signalled) type = end.dumped_core ? Event::Type::dumped_core : Event::Type::killed;
-  listener_({.type = type, .number = end.value});
+  listener_({.type = Event::Type::exited,
+             .dumped_core = end.dumped_core,
+             .status = end.signalled ? 0 : end.value,
+             .signal = end.signalled ? end.value : 0});
 }
 
 void Enforcer::report_daemons() {
@@ -235,15 +228,15 @@ core::TreeStatus Enforcer::reap() {
   tree_.command().poll_exit();
   report_exit();
   const os::TreeStatus status = tree_.tree_status();
-  // COMMAND may have exited during the scan. Report that before the end of the session.
+  // COMMAND may have exited during the scan. Report that before the end of the run.
   report_exit();
 
-  only_daemons_left_ = status.session_empty && !status.tree_empty;
+  only_daemons_left_ = status.leftovers_ended && !status.tree_empty;
   // Wait for the cgroup too, which becomes empty slightly after its last process can be reaped.
   return {.main_ended = status.main_ended,
-          .session_empty = status.session_empty,
+          .leftovers_ended = status.leftovers_ended,
           .tree_empty = status.tree_empty && (cgroup_ == nullptr || cgroup_->empty()),
-          .has_steps = status.has_steps};
+          .awaits_runner = awaits_runner_};
 }
 
 void Enforcer::schedule_poll(TimePoint now, const core::TreeStatus& status) {
@@ -260,10 +253,8 @@ void Enforcer::update_status(TimePoint now) {
   schedule_poll(now, status);
   if (is_watching()) return feed(now, status);
 
-  if (!status.session_empty) complete_forwarded_stop(status);
+  if (!status.leftovers_ended) complete_forwarded_stop(status);
   if (!status.tree_empty) stop_daemons_for_outer_run(now);
-
-  if (only_daemons_left_ && waits_for_daemons_) return;
   feed(now, status);
 }
 
@@ -280,7 +271,7 @@ Event::Pids Enforcer::list_alive(os::TreePart part) {
 }
 
 TimePoint Enforcer::wakeup(const core::Deadlines& deadlines) const {
-  return std::min({sequence_.wakeup(deadlines), poll_at_, steps_expire_at_});
+  return std::min({sequence_.wakeup(deadlines), poll_at_, poll_sessions_at_});
 }
 
 }  // namespace redlock::guard

@@ -28,19 +28,19 @@ class Enforcer {
 
   /// Passes `input` to the StopSequence, and performs the resulting effects.
   void feed(TimePoint now, const core::StopInput& input);
+  /// Call it first whenever the process wakes up.
   void tick(TimePoint now, const core::Deadlines& deadlines);
   /// Reaps children and reports their state changes. Call it after SIGCHLD.
   void on_children(TimePoint now);
-  /// Makes daemons delay the end until finish_if_ended() or the next deadline. If a signal reaches
-  /// COMMAND and the runner together, COMMAND can die before the runner's request to stop them
-  /// arrives.
-  void wait_for_daemons() { waits_for_daemons_ = true; }
-  /// Checks the processes now. Call it before a stop, which must not affect a job that has ended.
+  /// Checks the processes now, without waiting for the runner any longer; see
+  /// core::TreeStatus::awaits_runner. Call it when the runner has confirmed COMMAND's exit, and
+  /// before a stop, which must not affect a job that has ended.
   void finish_if_ended(TimePoint now);
-  /// Keeps the record of the steps current. In a shared process group, a signal can end COMMAND
-  /// before the runner's request arrives, and no event tells that a process has left the session.
-  void poll_steps(TimePoint now);
-  void record_descendants(TimePoint now, const core::RecordDescendants& request);
+  /// Lists the other sessions of the tree, now and periodically. In a shared process group, a
+  /// signal can end COMMAND before on_job_stopped(), and no event tells that a process has left the
+  /// session.
+  void poll_sessions(TimePoint now);
+  void on_job_stopped(TimePoint now, const core::JobStopped& stopped);
   void forward(TimePoint now, const core::Forward& request);
 
   TimePoint wakeup(const core::Deadlines& deadlines) const;
@@ -48,7 +48,6 @@ class Enforcer {
 
  private:
   bool is_watching() const { return sequence_.state() == core::StopSequence::State::watching; }
-  void refresh_steps(TimePoint now);
   void stop_daemons_for_outer_run(TimePoint now);
   void complete_forwarded_stop(const core::TreeStatus& status);
   void report_exit();
@@ -68,13 +67,11 @@ class Enforcer {
   /// The signal with which an outer run is stopping the job, or 0. The daemons get it too.
   int outer_stop_signal_ = 0;
   bool exit_reported_ = false;
-  bool waits_for_daemons_ = false;
+  bool awaits_runner_ = true;
   bool only_daemons_left_ = false;
   TimePoint poll_at_ = TimePoint::never();
   Duration poll_interval_;
-  bool polls_steps_ = false;
-  /// When the recorded steps are out of date, because some of them may have become daemons.
-  TimePoint steps_expire_at_ = TimePoint::never();
+  TimePoint poll_sessions_at_ = TimePoint::never();
 };
 
 }  // namespace redlock::guard

@@ -90,13 +90,11 @@ void Process::run(const ExecArguments& command) {
     // The Enforcer is static, because its lists are large and the stack may be small (ulimit -s).
     alignas(Enforcer) static std::array<std::byte, sizeof(Enforcer)> memory;
     const core::StopSequence sequence(spec_.kill_after, spec_.kill_margin + core::kKillTimeout,
-                                      spec_.leftover, os::boot_now() + spec_.max_run,
-                                      spec_.may_watch);
+                                      spec_.leftover, os::boot_now() + spec_.max_run);
     const auto listener = [this](const Event& event) { report(event); };
     auto* const enforcer = new (memory.data())
         Enforcer(tree, spec_.stop_signal, sequence, listener, spec_.cgroup, spec_.kill_margin);
-    if (spec_.signal_stops_daemons) enforcer->wait_for_daemons();
-    if (spec_.polls_steps) enforcer->poll_steps(os::boot_now());
+    if (spec_.polls_sessions) enforcer->poll_sessions(os::boot_now());
 
     detach();
     setup_at_ = os::boot_now() + kSetupDelay;
@@ -125,7 +123,7 @@ pid_t Process::wait_for_start() {
     Request message;
     const ssize_t received = TEMP_FAILURE_RETRY(::recv(link_.get(), &message, sizeof message, 0));
     if (received != sizeof message) ::_exit(0);
-    if (message.type == Request::Type::start) return message.number;
+    if (message.type == Request::Type::start) return message.group;
   }
 }
 
@@ -133,7 +131,7 @@ pid_t Process::wait_for_start() {
 os::TreeSpec Process::start_command(const ExecArguments& command) {
   // Open the descriptors first, so that nothing can fail once COMMAND is running.
   if (!open_descriptors()) {
-    send({.type = Event::Type::start_failed, .number = errno});
+    send({.type = Event::Type::start_failed, .error = errno});
     return {};
   }
 
@@ -160,13 +158,13 @@ os::TreeSpec Process::start_command(const ExecArguments& command) {
       send({.type = Event::Type::declined});
       return {};
     case os::SpawnStatus::exec_failed:
-      send({.type = Event::Type::exec_failed, .number = result.error});
+      send({.type = Event::Type::exec_failed, .error = result.error});
       return {};
     case os::SpawnStatus::cgroup_refused:
-      send({.type = Event::Type::cgroup_refused, .number = result.error});
+      send({.type = Event::Type::cgroup_refused, .error = result.error});
       return {};
     case os::SpawnStatus::fork_failed:
-      send({.type = Event::Type::start_failed, .number = result.error});
+      send({.type = Event::Type::start_failed, .error = result.error});
       return {};
   }
   RR_UNREACHABLE();
@@ -238,10 +236,10 @@ void Process::read_runner(Enforcer& enforcer, TimePoint now) {
 
     switch (message.type) {
       case Request::Type::signal:
-        enforcer.forward(now, {.signal = message.number, .to = message.to});
+        enforcer.forward(now, {.signal = message.signal, .to = message.to});
         break;
-      case Request::Type::record_descendants:
-        enforcer.record_descendants(now, {.adopts = message.number != 0});
+      case Request::Type::job_stopped:
+        enforcer.on_job_stopped(now, {TimePoint::from_ns(message.time)});
         break;
       case Request::Type::end_leftovers:
         enforcer.feed(now, core::EndLeftovers{});
@@ -290,27 +288,25 @@ void Process::report(Event event) {
   if (event.type == Event::Type::stop_changed) return report_stop_change(event);
   // COMMAND is no longer stopped once it has ended, but waitid(2) then reports only the end.
   // After the stop deadline the runner stays suspended, so that `fg` reports the lost lease.
-  const bool has_ended = event.type == Event::Type::exited || event.type == Event::Type::killed ||
-                         event.type == Event::Type::dumped_core;
+  const bool has_ended = event.type == Event::Type::exited;
   if (has_ended && page_.stopped_by.load() != 0 && !page_.stop_deadline_passed.load())
     report_stop_change({.type = Event::Type::stop_changed});
   if (event.type == Event::Type::stop_deadline) page_.stop_deadline_passed.store(true);
 
   // send() adds the time after this check. A signal that has preceded the end is therefore either
   // pending now, or was read before that time.
-  const bool is_end = event.type == Event::Type::finished || event.type == Event::Type::steps;
-  if (is_end && spec_.checks_pending_signals) {
+  if (event.type == Event::Type::finished && spec_.checks_pending_signals) {
     const auto pending = os::pending_signals_of(runner_).value_or(os::kTerminationSignals);
-    event.number = (pending & os::kTerminationSignals) != 0 ? 1 : 0;
+    event.had_pending_signal = (pending & os::kTerminationSignals) != 0;
   }
   send(event);
 }
 
 void Process::report_stop_change(const Event& event) {
-  page_.stopped_by.store(event.number);
+  page_.stopped_by.store(event.signal);
   if (!page_.stop_change_pending.exchange(true)) send(event);
 
-  if (event.number != 0 || spec_.own_group) return;
+  if (event.signal != 0 || spec_.own_group) return;
   // Continue the runner too, which stops together with COMMAND on a terminal. The runner may be
   // just about to stop, so wake_runner() checks its state again later.
   if (::getppid() == runner_) ::kill(runner_, SIGCONT);

@@ -46,46 +46,48 @@ struct SharedPage {
 /// A message from the runner to the guard.
 struct Request {
   enum class Type {
-    start,               ///< start COMMAND; number: its process group, or 0 for the guard's
-    signal,              ///< send the signal `number` to the recipient `to`
-    record_descendants,  ///< number: core::RecordDescendants::adopts
-    end_leftovers,       ///< terminate leftover processes
-    stop,                ///< time: kill deadline
-    exit_seen,           ///< the signals that preceded COMMAND's exit have been forwarded
-    wake,                ///< the page holds an earlier deadline
+    start,          ///< start COMMAND in `group`
+    signal,         ///< send `signal` to the recipient `to`
+    job_stopped,    ///< `time`: core::JobStopped::until
+    end_leftovers,  ///< terminate leftover processes
+    stop,           ///< `time`: the kill deadline
+    exit_seen,      ///< the signals that preceded COMMAND's exit have been passed on
+    wake,           ///< the page holds an earlier deadline
   };
   Type type = Type::wake;
-  int number = 0;
+  pid_t group = 0;  ///< COMMAND's process group, or 0 for the guard's
+  int signal = 0;
   core::Recipient to = core::Recipient::main;
-  int unused = 0;  ///< fills the padding, which would be sent uninitialized
   std::int64_t time = 0;
 };
 
 /// A message from the guard to the runner. Those from `stop_changed` on originate in the Enforcer.
 struct Event {
-  enum class Type {
-    started,         ///< pids[0]: COMMAND
-    exec_failed,     ///< number: errno
+  enum class Type : std::uint8_t {
+    started,         ///< `pids[0]` is COMMAND
+    exec_failed,     ///< with `error`
     declined,        ///< latest_start has passed
-    cgroup_refused,  ///< number: errno from moving COMMAND to its cgroup
-    start_failed,    ///< number: errno
-    stop_changed,    ///< number: the stop signal, or 0 if continued; see SharedPage::stopped_by
-    exited,          ///< number: COMMAND's exit status
-    killed,          ///< number: the signal that terminated COMMAND
-    dumped_core,     ///< the same, with a core dump
-    leftovers,       ///< pids: processes of the session that outlive COMMAND
-    daemons,         ///< pids: processes that have left the session and outlive it
-    stop_deadline,   ///< SharedPage::stop_at has passed
-    max_run,         ///< Spec::max_run has passed
-    unkillable,      ///< pids: processes that survived SIGKILL; number: 1 if they are watched
-    steps,           ///< like `finished`, but the guard watches the steps `pids`
-    finished,        ///< the guard is about to exit; number: see Spec::checks_pending_signals
+    cgroup_refused,  ///< moving COMMAND to its cgroup has failed with `error`
+    start_failed,    ///< with `error`
+    stop_changed,  ///< suspended by `signal`, or continued if that is 0; see SharedPage::stopped_by
+    exited,        ///< COMMAND has exited with `status`, or was terminated by `signal`
+    leftovers,     ///< `pids` are leftover processes
+    daemons,       ///< `pids` are daemons that outlive the run
+    stop_deadline,  ///< SharedPage::stop_at has passed
+    max_run,        ///< Spec::max_run has passed
+    survivors,      ///< `pids` have survived SIGKILL
+    finished,       ///< the guard is about to exit
   };
   /// The first 8 process IDs of a list; unused entries are 0.
   using Pids = std::array<pid_t, 8>;
 
   Type type = Type::finished;
-  int number = 0;
+  bool dumped_core = false;
+  bool is_watched = false;          ///< see core::Survivors
+  bool had_pending_signal = false;  ///< see core::ProcessesEnded
+  int error = 0;                    ///< an errno
+  int status = 0;
+  int signal = 0;
   Pids pids{};
   /// When the guard has sent it, in CLOCK_BOOTTIME nanoseconds.
   std::int64_t time = TimePoint::never().ns();
@@ -111,17 +113,14 @@ struct Spec {
   int stop_signal = 0;
   Duration max_run = Duration::infinite();
   Duration kill_after;
-  /// A forwarded termination signal stops daemons too: see Enforcer::wait_for_daemons().
-  bool signal_stops_daemons = false;
   Duration kill_margin;
   /// For a large tree, the stop deadline is moved earlier by at most this. With more, COMMAND would
   /// not survive one failed renewal.
   Duration max_kill_lead_time;
   core::Leftover leftover = core::Leftover::wait;
-  /// See core::StopSequence and Enforcer::poll_steps().
-  bool may_watch = false;
-  bool polls_steps = false;
-  /// The last event has the number 1 for core::ProcessesEnded::had_pending_signal.
+  /// See Enforcer::poll_sessions().
+  bool polls_sessions = false;
+  /// Whether to determine Event::had_pending_signal.
   bool checks_pending_signals = false;
 };
 

@@ -68,18 +68,8 @@ pid_t CommandProcess::own_group() const {
 
 bool CommandProcess::is_in_session(pid_t pid) const {
   const pid_t session = ::getsid(pid);
-  if (session == session_ || (!is_reaped_ && session == ::getsid(pid_))) return true;
-
-  // An adopted session counts only after COMMAND's exit; until then COMMAND has to end it.
-  if (adopted_sessions_.contains(session) && has_ended()) return true;
-
-  return has_name(pid, member_name_);
-}
-
-void CommandProcess::adopt_session_of(pid_t pid) {
-  const pid_t session = ::getsid(pid);
-  if (session != session_ && adopted_sessions_.accepts(session) && descends_from(pid, pid_))
-    adopted_sessions_.add(session);
+  return session == session_ || (!is_reaped_ && session == ::getsid(pid_)) ||
+         has_name(pid, member_name_);
 }
 
 }  // namespace redlock::os

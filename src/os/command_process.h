@@ -1,5 +1,5 @@
 // The state of COMMAND, a child of this process: whether it has stopped or exited, and which
-// process group and sessions belong to it. Nothing here allocates.
+// process group and session belong to it. Nothing here allocates.
 //
 // Invariant: COMMAND is reaped after all other processes of its tree. Until then, its PID and its
 // process group ID cannot be reused, so both are safe to signal.
@@ -8,8 +8,6 @@
 #include <sys/types.h>
 
 #include <optional>
-
-#include "os/session_set.h"
 
 namespace redlock::os {
 
@@ -51,8 +49,6 @@ class CommandProcess {
   pid_t initial_session() const { return session_; }
   /// Whether `pid` counts as part of COMMAND's session.
   bool is_in_session(pid_t pid) const;
-  /// Makes the session of `pid` count as COMMAND's once that has exited, if `pid` descends from it.
-  void adopt_session_of(pid_t pid);
 
  private:
   const pid_t pid_;
@@ -62,7 +58,6 @@ class CommandProcess {
   const char* const member_name_;
   bool is_reaped_;
   std::optional<ChildExit> exit_;
-  SessionSet adopted_sessions_;
 };
 
 }  // namespace redlock::os

@@ -14,7 +14,13 @@
 
 namespace redlock::os {
 
-EventLoop::EventLoop() : timer_(make_timer()) {
+EventLoop::EventLoop() {
+  reopen_timer();
+}
+
+void EventLoop::reopen_timer() {
+  timer_ = make_timer();
+  armed_for_ = TimePoint::never();
   if (!timer_) throw std::system_error(errno, std::generic_category(), "timerfd");
 }
 

@@ -31,6 +31,10 @@ class EventLoop {
   EventLoop(const EventLoop&) = delete;
   EventLoop& operator=(const EventLoop&) = delete;
 
+  /// Call it in a forked child that continues the loop, or both processes would set the same timer.
+  /// Throws like the constructor.
+  void reopen_timer();
+
   /// Calls `callback` whenever `fd` is ready for `interest`, replacing any existing watch on `fd`.
   /// An empty interest keeps the callback but reports nothing, not even errors. The caller owns
   /// `fd` and must unwatch() it before closing it.

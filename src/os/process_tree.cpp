@@ -15,26 +15,27 @@ ProcessTree::ProcessTree(const TreeSpec& spec)
       command_(spec.main, spec.group, spec.member_name),
       list_(command_, spec.foreign_children, spec.listing) {}
 
-void ProcessTree::adopt_descendants() {
+void ProcessTree::record_sessions() {
   list_.list_all();
-  for (const ListedProcess& process : list_.processes()) command_.adopt_session_of(process.pid);
+  add_listed_sessions(recorded_);
+  for (const pid_t session : polled_.sessions()) recorded_.add(session);
 }
 
-void ProcessTree::refresh_steps() {
-  SessionSet steps;
-  list_steps(steps);
-
-  // If COMMAND has exited during the listing, its steps have looked like daemons.
+void ProcessTree::poll_sessions() {
+  list_.list_all();
+  // If COMMAND has exited during the listing, its descendants have looked like daemons.
   command_.poll_exit();
-  if (!command_.has_ended()) steps_ = steps;
+  if (command_.has_ended()) return;
+
+  polled_.clear();
+  add_listed_sessions(polled_);
 }
 
-void ProcessTree::list_steps(SessionSet& steps) {
-  list_.list_all();
+void ProcessTree::add_listed_sessions(SessionSet& sessions) {
   for (const ListedProcess& process : list_.processes()) {
     const pid_t session = ::getsid(process.pid);
-    if (session != command_.initial_session() && steps.accepts(session) && !is_daemon(process))
-      steps.add(session);
+    if (session != command_.initial_session() && !sessions.contains(session) && !is_daemon(process))
+      sessions.add(session);
   }
 }
 
@@ -53,12 +54,13 @@ bool ProcessTree::is_daemon(const ListedProcess& process) const {
 }
 
 bool ProcessTree::is_in(TreePart part, pid_t pid) const {
-  if (part == TreePart::session) return command_.is_in_session(pid);
-  return part == TreePart::all || steps_.contains(::getsid(pid));
+  if (part == TreePart::all || command_.is_in_session(pid)) return true;
+  // Until COMMAND has exited, it has to end the work in other sessions itself.
+  return command_.has_ended() && recorded_.contains(::getsid(pid));
 }
 
 TreeStatus ProcessTree::tree_status() {
-  constexpr TreeStatus kTreeEnded{.main_ended = true, .session_empty = true, .tree_empty = true};
+  constexpr TreeStatus kTreeEnded{.main_ended = true, .leftovers_ended = true, .tree_empty = true};
   command_.poll_exit();
   TreeStatus status{.main_ended = command_.has_ended()};
 
@@ -83,9 +85,7 @@ TreeStatus ProcessTree::tree_status() {
     if (has_child && command_.is_reaped()) return status;
   }
 
-  status.session_empty = !is_alive(TreePart::session) && was_readable();
-  if (status.session_empty && !steps_.empty())
-    status.has_steps = is_alive(TreePart::steps) || !was_readable();
+  status.leftovers_ended = !is_alive(TreePart::leftovers) && was_readable();
   return status;
 }
 

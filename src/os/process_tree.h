@@ -1,9 +1,11 @@
-// COMMAND's tree, and the decision whether it or its session has ended. os/tree_signaler.h sends
-// signals to it. ProcessTree does not allocate, so it works under memory pressure.
+// COMMAND's tree, and the decision whether it, or all of it but its daemons, has ended.
+// os/tree_signaler.h sends signals to it. ProcessTree does not allocate, so it works under memory
+// pressure.
 //
-// A *daemon* is an orphan that has left COMMAND's session, or a descendant of one. Any other
-// process in another session is a *step*, as under `su -c`. A step becomes an orphan if its parent
-// dies, so the two can be distinguished only by a record from before that.
+// A *daemon* is an orphan that has left COMMAND's session, or a descendant of one. A stop can also
+// make an orphan of other work in another session, as under `su -c`. Only a record from before the
+// stop distinguishes the two. The *leftover processes* are therefore those in COMMAND's session
+// and, once COMMAND has exited, those in a recorded session.
 //
 // Invariant: processes that cannot be listed count as alive.
 #pragma once
@@ -37,15 +39,13 @@ struct TreeSpec {
 
 struct TreeStatus {
   bool main_ended = false;
-  /// No live process remains in COMMAND's session or in a session recorded by adopt_descendants().
-  bool session_empty = false;
+  /// COMMAND has exited, and no leftover process is alive.
+  bool leftovers_ended = false;
   /// No live descendant remains.
   bool tree_empty = false;
-  /// The session is empty, but a live process remains in the session of a recorded step.
-  bool has_steps = false;
 };
 
-enum class TreePart { session, steps, all };
+enum class TreePart { leftovers, all };
 
 class ProcessTree {
  public:
@@ -60,14 +60,15 @@ class ProcessTree {
   /// The functions below replace its listing.
   ProcessList& list() { return list_; }
 
-  /// Records the sessions of COMMAND's current descendants. They count as part of its session once
-  /// COMMAND has exited.
-  void adopt_descendants();
-  /// Adds the current steps to the recorded ones. That has no effect on the recipients of a signal.
-  void add_steps() { list_steps(steps_); }
-  /// Replaces the recorded steps with the current ones, unless COMMAND has ended.
-  void refresh_steps();
-  void forget_steps() { steps_ = {}; }
+  /// Records the other sessions that have a process which is not a daemon: the current ones, and
+  /// those of the last poll.
+  void record_sessions();
+  void forget_recorded_sessions() { recorded_.clear(); }
+  /// Lists those sessions in advance, unless COMMAND has ended.
+  void poll_sessions();
+  void forget_polled_sessions() { polled_.clear(); }
+
+  bool is_in(TreePart part, pid_t pid) const;
   /// Reaps exited processes, polls COMMAND's exit, and reports what remains.
   TreeStatus tree_status();
   /// Lists as many live processes as fit, and returns that part of `buffer`.
@@ -75,16 +76,16 @@ class ProcessTree {
 
  private:
   bool only_foreign_children_left();
-  void list_steps(SessionSet& steps);
+  void add_listed_sessions(SessionSet& sessions);
   bool is_daemon(const ListedProcess& process) const;
-  bool is_in(TreePart part, pid_t pid) const;
   bool lists_empty(TreePart part);
   bool is_alive(TreePart part);
 
   const TreeSpec spec_;
   CommandProcess command_;
   ProcessList list_;
-  SessionSet steps_;
+  SessionSet polled_;
+  SessionSet recorded_;
 };
 
 }  // namespace redlock::os

@@ -75,6 +75,8 @@ bool Recipients::is_in_scope(const Recipient& recipient, Scope scope) const {
       return pid == command.pid();
     case Scope::session:
       return command.is_in_session(pid);
+    case Scope::leftovers:
+      return tree_.is_in(TreePart::leftovers, pid);
     case Scope::daemons:
       if (recipient.parent != nullptr) return recipient.parent->selected;
       return pid != command.pid() && ::getsid(pid) != command.initial_session();

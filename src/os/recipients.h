@@ -13,10 +13,11 @@ namespace redlock::os {
 
 /// The processes for which a signal is meant.
 enum class Scope {
-  main,     ///< COMMAND
-  session,  ///< the processes of its session
-  daemons,  ///< the orphans that have left that session, and their descendants
-  tree,     ///< all descendants
+  main,       ///< COMMAND
+  session,    ///< the processes of its session
+  leftovers,  ///< the same and, after its exit, those of the recorded sessions; see ProcessTree
+  daemons,    ///< the orphans that have left its session, and their descendants
+  tree,       ///< all descendants
 };
 
 /// A process of the tree, and its role for one signal. It has no initializers, so that constructing

@@ -5,28 +5,34 @@
 
 #include <algorithm>
 #include <array>
+#include <cstddef>
+#include <span>
+
+#include "os/process_list.h"
 
 namespace redlock::os {
 
-/// Holds the first 16 sessions that are added.
+/// Has room for the sessions of a whole listing. Construction touches only one page.
 class SessionSet {
  public:
-  bool empty() const { return sessions_.front() == 0; }
-  bool contains(pid_t session) const {
-    return session > 0 && std::ranges::count(sessions_, session) > 0;
-  }
+  /// In ascending order.
+  std::span<const pid_t> sessions() const { return std::span(sessions_).first(count_); }
+  bool contains(pid_t session) const { return std::ranges::binary_search(sessions(), session); }
 
-  /// Whether add() would insert `session`, which is -1 after a failed getsid(2).
-  bool accepts(pid_t session) const {
-    return session > 0 && sessions_.back() == 0 && !contains(session);
-  }
+  /// Ignores -1, the result of a failed getsid(2), and any session beyond the capacity.
   void add(pid_t session) {
-    if (accepts(session)) *std::ranges::find(sessions_, 0) = session;
+    if (session <= 0 || count_ == sessions_.size() || contains(session)) return;
+    sessions_[count_++] = session;
+
+    const auto used = std::span(sessions_).first(count_);
+    std::rotate(std::upper_bound(used.begin(), used.end() - 1, session), used.end() - 1,
+                used.end());
   }
+  void clear() { count_ = 0; }
 
  private:
-  /// Unused entries are 0.
-  std::array<pid_t, 16> sessions_{};
+  std::size_t count_ = 0;
+  std::array<pid_t, ProcessList::kCapacity> sessions_;
 };
 
 }  // namespace redlock::os

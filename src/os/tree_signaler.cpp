@@ -54,7 +54,8 @@ bool TreeSignaler::is_being_stopped(const Recipient& runner, Scope scope) const 
   switch (scope) {
     case Scope::main:
     case Scope::session:
-      return command_.is_in_session(runner.pid());
+    case Scope::leftovers:
+      return tree_.is_in(TreePart::leftovers, runner.pid());
     case Scope::daemons:
       // It gets the signal from its parent, or once it is an orphan, unless it counts as a cleanup.
       return !runner.has_stop_signal;
@@ -79,8 +80,8 @@ void TreeSignaler::notify_nested_guards(Scope scope) {
   }
 }
 
-/// Signals all parents before any process without children. In a pipeline, the death of one step
-/// ends the steps of other scripts, through EOF or SIGPIPE. Among the rest the youngest comes
+/// Signals all parents before any process without children. In a pipeline, the death of one command
+/// ends the commands of other scripts, through EOF or SIGPIPE. Among the rest the youngest comes
 /// first, because that is the reader, which would take EOF for the end of the data.
 void TreeSignaler::signal_parents_first(int signal) {
   for (const Recipient& recipient : recipients_.all()) {
@@ -181,8 +182,8 @@ void TreeSignaler::kill_scope(Scope scope) {
   }
   if (group != 0) ::kill(-group, SIGKILL);
 
-  // The guards outside the session have survived, and still have to stop their daemons.
-  if (scope == Scope::session) signal_nested_guards(SIGCONT);
+  // The guards of nested runs may have been spared, and still have to stop their daemons.
+  if (scope == Scope::leftovers) signal_nested_guards(SIGCONT);
 }
 
 int TreeSignaler::kill_all() {

@@ -27,7 +27,11 @@ class TreeSignaler {
  public:
   /// `tree` must outlive this object. `grace` is the grace period of the stop signal.
   explicit TreeSignaler(ProcessTree& tree, Duration grace = Duration())
-      : command_(tree.command()), list_(tree.list()), recipients_(tree), stop_records_(grace) {}
+      : tree_(tree),
+        command_(tree.command()),
+        list_(tree.list()),
+        recipients_(tree),
+        stop_records_(grace) {}
 
   /// Sends `signal` to each process in `scope`. Unless that is only COMMAND, SIGCONT follows, so
   /// that stopped processes can handle it. COMMAND alone gets SIGCONT only if it is stopped.
@@ -57,6 +61,7 @@ class TreeSignaler {
   void signal_selected(int signal, Scope scope);
   void kill_scope(Scope scope);
 
+  const ProcessTree& tree_;
   const CommandProcess& command_;
   ProcessList& list_;
   Recipients recipients_;

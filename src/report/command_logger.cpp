@@ -22,20 +22,13 @@ void CommandLogger::on(const core::Started&, TimePoint) {
   if (!warning.empty()) log_.warning(warning);
 }
 
-void CommandLogger::on(const core::SignalArrived& signal, TimePoint) {
-  if (signal.from_tree || command_status_) return;
-  if (!signal.from_kernel) received_signal_ = signal.number;
-  if (core::requests_termination(signal.number)) was_told_to_stop_ = true;
-}
-
 void CommandLogger::on(const core::Forward& forward, TimePoint) {
   const std::string signal = os::signal_name(forward.signal);
   if (command_status_ && forward.to != core::Recipient::main) {
-    log_.info(fmt::format("sending {} to any remaining processes", signal));
+    log_.info(fmt::format("sending {} to any leftover processes", signal));
     return;
   }
 
-  if (core::requests_termination(forward.signal)) forwarded_termination_ = forward.signal;
   const bool alone = forward.to == core::Recipient::main_then_continue;
   log_.info(
       fmt::format("forwarding {} to COMMAND{}", signal, alone ? " only (--forward main)" : ""));
@@ -84,8 +77,8 @@ void CommandLogger::on(const core::Finish& finish, TimePoint) {
     const std::string where =
         failed_cgroup_.empty() ? "" : fmt::format(" in cgroup '{}'", failed_cgroup_);
     log_.error(fmt::format("cannot start '{}'{}: {}", command, where, ::strerror(verdict.value)));
-  } else if (verdict.ending == core::Ending::command_killed && verdict.forwarded_signal != 0) {
-    log_stopped_attempt(verdict.value);
+  } else if (verdict.is_stopped_attempt) {
+    log_stopped_attempt();
   } else if (has_signal) {
     log_signal(verdict);
   } else if (servers_failed && config_.lock.on_error == config::OnError::run &&
@@ -110,37 +103,37 @@ void CommandLogger::log_signal(const core::Verdict& verdict) {
     text = fmt::format("received {} before COMMAND was started", signal);
   } else if (exited) {
     const char* const leftovers =
-        number == forwarded_termination_ ? "" : ", and its leftover processes ended";
+        signals().was_sent(number) ? "" : ", and its leftover processes ended";
     text = fmt::format("COMMAND exited with status {}{} after a forwarded {}", verdict.value,
                        leftovers, signal);
     if (verdict.is_success())
       text += ", which counts as a success; check whether its work was completed";
   } else {
     text = fmt::format("COMMAND was terminated by {}{}{}",
-                       number == received_signal_ ? "a forwarded " : "", signal,
+                       signals().was_sent(number) ? "a forwarded " : "", signal,
                        verdict.dumped_core ? " and dumped core" : "");
   }
 
   log_.write(expected ? LogLevel::info : LogLevel::error, text);
 }
 
-void CommandLogger::log_stopped_attempt(int signal) {
-  const std::string name = os::signal_name(signal);
-  const std::string event = was_told_to_stop_ ? "exited with status 0 after " + name
-                                              : "had already exited with status 0, but " + name +
-                                                    " arrived while its leftover processes ran";
+void CommandLogger::log_stopped_attempt() {
+  const core::StopCause& stop = signals().stop().value();
+  const std::string name = os::signal_name(stop.signal);
+  const std::string event = stop.follows_exit ? "had already exited with status 0, but " + name +
+                                                    " arrived while its leftover processes ran"
+                                              : "exited with status 0 after " + name;
   log_.error(fmt::format(
       "COMMAND {}; the attempt counts as failed, because the work may be incomplete", event));
 }
 
 void CommandLogger::on_leftovers(const std::vector<pid_t>& pids) {
-  log_.warning(leftover_text(pids, config_.tree.leftover, forwarded_termination_));
+  log_.warning(leftover_text(pids, config_.tree.leftover, signals()));
 }
 
 /// Logs the daemons that outlive COMMAND, only at info level: many jobs start one on purpose.
 void CommandLogger::on_daemons(const std::vector<pid_t>& pids) {
-  const bool is_watching = run_.supervision().state() == core::Supervision::State::watching;
-  if (pids.empty() || is_watching || !log_.is_enabled(LogLevel::info)) return;
+  if (pids.empty() || !log_.is_enabled(LogLevel::info)) return;
   log_.info(
       fmt::format("COMMAND has ended, but daemonized processes keep running without the lock: {}; "
                   "if they need it, run them in the foreground",

@@ -23,16 +23,14 @@ class CommandLogger {
 
   void on(const core::Granted&, TimePoint) { was_granted_ = true; }
   void on(const core::Started&, TimePoint);
-  void on(const core::SignalArrived& signal, TimePoint);
   void on(const core::Forward& forward, TimePoint);
   void on(const core::MaxRunReached&, TimePoint);
   void on(const core::CommandEnded& ended, TimePoint);
   void on(const core::Finish& finish, TimePoint);
 
-  /// COMMAND has exited, but these processes of its session are still running. After a request to
-  /// terminate, they include the descendants that have left the session.
+  /// COMMAND has exited, but these leftover processes are still running.
   void on_leftovers(const std::vector<pid_t>& pids);
-  /// COMMAND's session has ended; `pids`, which may be empty, have left it and are still running.
+  /// The job has ended, and these daemons, which may be none, are still running.
   void on_daemons(const std::vector<pid_t>& pids);
   /// Notes that COMMAND could not enter `cgroup`. Call before the run processes the StartFailed.
   void on_cgroup_refused(const std::string& cgroup) { failed_cgroup_ = cgroup; }
@@ -43,19 +41,14 @@ class CommandLogger {
 
  private:
   void log_signal(const core::Verdict& verdict);
-  void log_stopped_attempt(int signal);
+  void log_stopped_attempt();
+  const core::ReceivedSignals& signals() const { return run_.supervision().signals(); }
 
   const config::Config& config_;
   const core::Run& run_;
   Log& log_;
   bool was_granted_ = false;
   std::optional<core::CommandStatus> command_status_;
-  /// The last signal that a process outside the tree has sent while COMMAND ran, or 0.
-  int received_signal_ = 0;
-  /// The last TERM, INT or QUIT that was forwarded to COMMAND, or 0.
-  int forwarded_termination_ = 0;
-  /// A TERM, INT or QUIT from outside the tree has arrived while COMMAND ran.
-  bool was_told_to_stop_ = false;
   bool size_logged_ = false;
   /// The cgroup that COMMAND could not be moved to, if any.
   std::string failed_cgroup_;

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "config/config.h"
+#include "core/received_signals.h"
 #include "core/stop_sequence.h"
 
 namespace redlock::report {
@@ -14,12 +15,12 @@ namespace redlock::report {
 /// Formats `pids` as `pid 12 (rsync), 13 (sh, uninterruptible), 14 (su, no permission to kill)`.
 std::string list_processes(const std::vector<pid_t>& pids);
 
-/// The message about `pids`, which have outlived COMMAND. `signal` is the TERM, INT or QUIT that
-/// was forwarded to COMMAND, or 0.
-std::string leftover_text(const std::vector<pid_t>& pids, core::Leftover policy, int signal);
+/// The message about `pids`, which have outlived COMMAND.
+std::string leftover_text(const std::vector<pid_t>& pids, core::Leftover policy,
+                          const core::ReceivedSignals& signals);
 
 /// Why these processes have survived SIGKILL, starting with "; "; empty if that is unknown.
-const char* unkillable_hint(const std::vector<pid_t>& pids);
+const char* survivor_hint(const std::vector<pid_t>& pids);
 
 /// The message for an exec that failed with the errno `error`. It begins with the likely cause if
 /// NAME may have been omitted, and hides the value if COMMAND is VARIABLE=VALUE.

@@ -90,8 +90,8 @@ void LeaseLogger::on(const core::KillGuard&, TimePoint now) {
 
 void LeaseLogger::on(const core::GuardDied&, TimePoint) {
   if (std::exchange(loss_logged_, true)) return;
-  log_or_defer(fmt::format("lease abandoned: the guard process was killed{}",
-                           has_watched_ ? "" : "; killing COMMAND and all its descendants"));
+  log_or_defer(
+      "lease abandoned: the guard process was killed; killing COMMAND and all its descendants");
 }
 
 void LeaseLogger::on(const core::Send& send, TimePoint now) {
@@ -133,31 +133,23 @@ void LeaseLogger::on(const core::Finish&, TimePoint) {
   if (!deferred_error_.empty()) log_.error(deferred_error_);
 }
 
-void LeaseLogger::on_work_remains(const core::WorkRemains& work, const std::vector<pid_t>& pids) {
-  const std::string processes = pids.empty() ? "all processes of COMMAND" : list_processes(pids);
-  const std::string wait = fmt::format(
-      "holding the lock until they exit, or until redlock-run (pid {}) gets TERM", ::getpid());
-  has_watched_ = has_watched_ || work.is_awaited;
+void LeaseLogger::on_keeper(pid_t keeper, const std::vector<pid_t>& pids) {
+  log_survivors(pids,
+                fmt::format("pid {} holds the lock until they exit, or until --break", keeper));
+}
 
-  if (work.is_unkillable && work.is_awaited) {
-    log_.error(fmt::format("could not kill {}; {}{}", processes, wait, unkillable_hint(pids)));
-  } else if (work.is_unkillable) {
-    loss_logged_ = true;  // suppresses later messages about a lost lease
-    log_.error(fmt::format(
-        "could not kill {}; the lock is not released and expires automatically within {}: make "
-        "sure that they exit before then{}",
-        processes, format_duration(expires_within(config_.lock, granted_at_, os::boot_now())),
-        unkillable_hint(pids)));
-  } else if (work.is_awaited) {
-    log_.warning(fmt::format(
-        "COMMAND has ended after a signal, but processes that it started still run{}; {}",
-        pids.empty() ? "" : ": " + processes, wait));
-  } else {
-    log_.error(fmt::format(
-        "no longer waiting for the processes that COMMAND has started{}; they keep running without "
-        "the lock, so stop them before the next run",
-        run_.supervision().max_run_reached() ? " (--max-run)" : ""));
-  }
+void LeaseLogger::on_survivors_left(const std::vector<pid_t>& pids) {
+  const Duration left = expires_within(config_.lock, granted_at_, os::boot_now());
+  log_survivors(pids, fmt::format("the lock is not released and expires automatically within {}: "
+                                  "make sure that they exit before then",
+                                  format_duration(left)));
+}
+
+void LeaseLogger::log_survivors(const std::vector<pid_t>& pids, const std::string& consequence) {
+  loss_logged_ = true;  // suppresses later messages about the lease and its release
+  log_.error(fmt::format("could not kill {}; {}{}",
+                         pids.empty() ? "all processes of COMMAND" : list_processes(pids),
+                         consequence, survivor_hint(pids)));
 }
 
 void LeaseLogger::tick(TimePoint now) {
@@ -202,9 +194,7 @@ void LeaseLogger::log_lost(core::Loss why, TimePoint now) {
   // The guard's report of a loss precedes the Tick that would reveal a stall.
   stall_.on_timer(now);
   const char* consequence = "; stopping COMMAND";
-  if (has_watched_) {
-    consequence = "";
-  } else if (config_.lock.on_lost == config::OnLost::warn) {
+  if (config_.lock.on_lost == config::OnLost::warn) {
     consequence = "; COMMAND keeps running, and other hosts may start it (--on-lost warn)";
   } else if (why == core::Loss::expired) {
     consequence = "; stopping COMMAND before another client can acquire the lock";

@@ -41,8 +41,11 @@ class LeaseLogger {
   void on(const core::Send& send, TimePoint now);
   void on(const core::Released& released, TimePoint now);
   void on(const core::Finish&, TimePoint);
-  /// `pids` is empty if they are unknown, or were passed before.
-  void on_work_remains(const core::WorkRemains& work, const std::vector<pid_t>& pids);
+  /// The process `keeper` holds the lock for the survivors `pids`, which is empty if they are
+  /// unknown.
+  void on_keeper(pid_t keeper, const std::vector<pid_t>& pids);
+  /// The lock expires beside the survivors `pids`.
+  void on_survivors_left(const std::vector<pid_t>& pids);
 
   /// Logs unavailable servers and a slow release.
   void tick(TimePoint now);
@@ -51,6 +54,7 @@ class LeaseLogger {
  private:
   bool holds_lease() const;
   std::string loss_text(core::Loss why, const std::string& reasons) const;
+  void log_survivors(const std::vector<pid_t>& pids, const std::string& consequence);
   void log_lost(core::Loss why, TimePoint now);
   void log_or_defer(std::string text);
   void log_unrecorded();
@@ -69,8 +73,6 @@ class LeaseLogger {
   /// The runner was suspended and has not renewed the lease since.
   bool suspended_ = false;
   bool loss_logged_ = false;
-  /// The run has kept the lease for processes that it does not stop.
-  bool has_watched_ = false;
   /// An error to log at the end of the run, because a full-screen COMMAND would erase it now.
   std::string deferred_error_;
   bool releasing_ = false;

@@ -67,6 +67,8 @@ class Runtime {
   void add_client(ServerIndex server, const redis::Url& url);
   client::LeaseTimeouts client_timeouts() const;
   bool may_be_duplicate(ServerIndex server) const;
+  void start_keeper();
+  [[noreturn]] void run_as_keeper();
   void process_events();
   void detect_clock_jump();
   void feed(const core::RunInput& input);
@@ -110,6 +112,8 @@ class Runtime {
   Duration wall_clock_offset_;
   std::map<core::Attempt, WallTimeMs> attempt_starts_;  ///< see attempt_start()
   const std::string host_;
+  /// The PID in the token, which the keeper has to retain.
+  const pid_t pid_;
   /// The user name for the token; empty without --note.
   const std::string user_;
   const guard::Spec guard_spec_;
@@ -117,6 +121,7 @@ class Runtime {
   /// The runner was continued after a suspension, and the core has not been notified yet.
   bool resumed_ = false;
   TimePoint check_quota_at_ = TimePoint::never();
+  bool needs_keeper_ = false;
   bool signals_ready_ = false;
   bool guard_ready_ = false;
   core::Verdict verdict_;

@@ -116,11 +116,6 @@ void ServiceManager::on_effect(const core::RunEffect& effect, TimePoint now) {
     if (outlives_lease_)
       return socket_.send(fmt::format("STATUS=lost the lock {}, COMMAND is still running", name_));
     send_stopping("lease lost, stopping COMMAND", now);
-  } else if (const auto* work = std::get_if<core::WorkRemains>(&effect); work && work->is_awaited) {
-    // Let the unit's timeouts apply, because systemd may be able to kill these processes.
-    stopping_ = true;
-    extend_timeout_at_ = TimePoint::never();
-    socket_.send(fmt::format("STATUS=holding the lock {} for the remaining processes", name_));
   } else if (const auto* gave_up = std::get_if<core::GaveUp>(&effect)) {
     extend_timeout_at_ = TimePoint::never();
     if (gave_up->why == core::Refusal::already_done) return socket_.send(kAlreadyDone);

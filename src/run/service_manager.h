@@ -24,6 +24,7 @@ class NotifySocket {
   bool exists() const { return static_cast<bool>(socket_); }
   /// Non-blocking and best effort: drops a message that cannot be sent immediately.
   void send(std::string_view text) const;
+  void close() { socket_.reset(); }
 
  private:
   sockaddr_un address_{};
@@ -46,6 +47,8 @@ class ServiceManager {
   /// Sends the timeout extensions and watchdog notifications that are due.
   void tick(TimePoint now);
   TimePoint wakeup() const;
+  /// Sends nothing from now on.
+  void disable() { socket_.close(); }
 
  private:
   void extend_timeout_once(const std::string& fields) const;
@@ -55,7 +58,7 @@ class ServiceManager {
   void send_stopping(const std::string& status, TimePoint now);
 
   const core::Run& run_;
-  const NotifySocket socket_;
+  NotifySocket socket_;
   const std::string name_;
   /// The maximum time needed to stop COMMAND.
   const Duration stop_time_;
@@ -63,7 +66,7 @@ class ServiceManager {
   const bool outlives_lease_;
   bool ready_ = false;
   bool unlocked_ = false;
-  /// STOPPING=1 has been sent, which cannot be revoked, or the run has nothing left to stop.
+  /// STOPPING=1 has been sent, which cannot be revoked.
   bool stopping_ = false;
   TimePoint extend_timeout_at_ = TimePoint::never();
   /// When to report that COMMAND has exited.

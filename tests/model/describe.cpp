@@ -8,16 +8,19 @@
 namespace redlock::model {
 namespace {
 
-constexpr std::array<const char*, 4> kOperationNames = {"acquire", "heal", "renew", "release"};
+constexpr std::array<const char*, 5> kOperationNames = {"acquire", "heal", "renew", "release",
+                                                        "release without deletion"};
 constexpr std::array<const char*, 12> kReplyNames = {
     "granted",        "held",   "foreign", "gone",          "below_min_uptime", "finished",
     "invalid_record", "failed", "refused", "misconfigured", "is_sentinel",      "unknown"};
 constexpr std::array<const char*, 4> kStartNames = {"start", "cancellation", "failure", "success"};
-constexpr std::array<const char*, 6> kExitNames = {"",
+constexpr std::array<const char*, 8> kExitNames = {"",
                                                    " after a success",
                                                    " after a failure",
                                                    " because COMMAND is not executable",
                                                    " after a stop",
+                                                   " after a hangup",
+                                                   " beside a survivor",
                                                    " after --max-run"};
 
 std::string describe_request(const Message& message) {
@@ -82,6 +85,8 @@ std::string describe_action(const Action& action, const State& before, const Sta
       return "starts COMMAND";
     case Action::decline:
       return "declines to start COMMAND";
+    case Action::fork_keeper:
+      return "leaves a survivor to the keeper";
     case Action::crash:
       return "is killed";
     case Action::disconnect:
@@ -122,6 +127,7 @@ std::string describe(const Action& action, const State& before, const State& aft
     case Action::release:
     case Action::start:
     case Action::decline:
+    case Action::fork_keeper:
     case Action::crash:
     case Action::pause:
     case Action::resume:

@@ -42,31 +42,42 @@ RecordRequest record_request_of(const core::Request& request) {
   return packed;
 }
 
-/// The result that the real Supervision stores if COMMAND exits with 0 after `events`.
-std::optional<core::RunEnd> end_after(const std::vector<core::SupervisionInput>& events) {
+/// The release that the real Supervision requests with the last of `events`.
+core::Release release_after(const std::vector<core::SupervisionInput>& events) {
   core::Supervision supervision(
       {.timing = core::Timing::for_ttl(core::kDefaultTtl), .fails_if_stopped = true});
-  std::vector<core::SupervisionInput> inputs{
-      core::Granted{core::Attempt(1), TimePoint() + core::kDefaultTtl, FencingToken(1)},
-      core::Started{}};
-  inputs.insert(inputs.end(), events.begin(), events.end());
-  inputs.emplace_back(core::CommandEnded{});
-  for (const auto& input : inputs) static_cast<void>(supervision.step(TimePoint(), input));
+  const core::Granted granted{core::Attempt(1), TimePoint() + core::kDefaultTtl, FencingToken(1)};
+  static_cast<void>(supervision.step(TimePoint(), granted));
 
-  return std::get<core::Release>(supervision.step(TimePoint(), core::ProcessesEnded{}).at(0)).end;
+  core::SupervisionEffects effects = supervision.step(TimePoint(), core::Started{});
+  for (const auto& input : events) effects = supervision.step(TimePoint(), input);
+
+  const auto& release = std::get<core::Release>(effects.at(0));
+  const TimePoint keep_until =
+      release.keep_until.is_never() ? TimePoint::never() : TimePoint::past();
+  return {.limit = kReleaseTimeout, .keep_until = keep_until, .end = release.end};
 }
 
-std::optional<core::RunEnd> end_of(Exit exit) {
-  if (exit == Exit::none) return std::nullopt;
-  if (exit == Exit::stopped) return end_after({core::SignalArrived{.number = SIGTERM}});
+core::Release release_of(Exit exit) {
+  const core::CommandEnded exit_0;
+  const core::ProcessesEnded all_ended;
+  const core::SignalArrived hangup{.number = SIGHUP, .terminal_is_lost = true};
+  const core::Survivors survivors{.is_watched = true};
+
+  if (exit == Exit::none) return {.limit = kReleaseTimeout};
+  if (exit == Exit::stopped)
+    return release_after({core::SignalArrived{.number = SIGTERM}, exit_0, all_ended});
+  if (exit == Exit::hung_up) return release_after({hangup, exit_0, all_ended});
+  if (exit == Exit::forked)
+    return release_after({core::MaxRunReached{}, survivors, core::KeeperStarted{}});
   if (exit == Exit::survived)
-    return end_after({core::MaxRunReached{}, core::Unkillable{.is_watched = true}});
+    return release_after({core::MaxRunReached{}, survivors, exit_0, all_ended});
 
   core::RunEnd end;
   end.verdict.ending =
       exit == Exit::not_executable ? core::Ending::not_executable : core::Ending::command_exited;
   end.verdict.value = exit == Exit::success ? 0 : 1;
-  return end;
+  return {.limit = kReleaseTimeout, .end = end};
 }
 
 core::Outcome outcome_of(const Input& input) {
@@ -143,7 +154,7 @@ core::LeaseInput LeaseCache::input_of(const core::Lease& lease, const Input& inp
       return core::ServerReply{node, LeaseText::request(lease, input.node, input.to_release != 0),
                                outcome_of(input)};
     case Input::release:
-      return core::Release{.limit = kReleaseTimeout, .end = end_of(input.exit)};
+      return release_of(input.exit);
     case Input::try_again:
       return core::TryAgain{};
     case Input::abandon:
@@ -163,6 +174,7 @@ std::vector<Effect> LeaseCache::effects_of(const core::Lease& after,
       converted.attempt = static_cast<std::uint8_t>(out->request.attempt.get());
       converted.fence = static_cast<std::uint8_t>(out->request.fence.get());
       converted.occurrence = record_request_of(out->request);
+      converted.keeps_key = out->request.keep.is_infinite();
     } else if (const auto* granted = std::get_if<core::Granted>(&effect)) {
       converted.kind = Effect::granted;
       converted.attempt = static_cast<std::uint8_t>(granted->attempt.get());
@@ -197,6 +209,13 @@ const Step& LeaseCache::step(LeaseId id, std::int32_t age, const Input& input) {
     known->second.lease = intern(lease);
   }
   return known->second;
+}
+
+std::vector<Effect> LeaseCache::step_copy(LeaseId id, std::int32_t age, const Input& input) {
+  core::Lease lease = leases_[id];
+  const TimePoint now = LeaseText::now(lease) + Duration::nanoseconds(age);
+  const core::LeaseEffects effects = lease.step(now, input_of(lease, input));
+  return effects_of(lease, effects);
 }
 
 std::int64_t LeaseCache::sent_before(LeaseId lease, std::size_t node, bool release) const {

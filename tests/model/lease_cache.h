@@ -30,7 +30,9 @@ enum class Exit : std::uint8_t {
   failure,
   not_executable,
   stopped,   ///< with status 0 after TERM
-  survived,  ///< with status 0, after it could not be killed at --max-run
+  hung_up,   ///< with status 0 after a hangup
+  forked,    ///< not at all, although --max-run has passed: the release of the exiting runner
+  survived,  ///< with status 0 after that: the release of the keeper
 };
 
 /// One input, packed for bytewise comparison.
@@ -61,6 +63,7 @@ struct Effect {
   bool everywhere = false;
   std::uint8_t agreeing = 0;  ///< granted: bit mask of the servers in the fencing quorum
   RecordRequest occurrence;   ///< send
+  bool keeps_key = false;     ///< send: a release that leaves the key unchanged
   core::Refusal refusal = core::Refusal::unavailable;  ///< gave_up
   bool recorded = false;                               ///< released
   friend bool operator==(const Effect&, const Effect&) = default;
@@ -95,6 +98,8 @@ class LeaseCache {
   LeaseId fresh() const { return fresh_; }
   /// Applies `input` to the lease, `age` ns after its last step.
   const Step& step(LeaseId lease, std::int32_t age, const Input& input);
+  /// The effects of such a step in a copy of the lease, which is then discarded.
+  std::vector<Effect> step_copy(LeaseId lease, std::int32_t age, const Input& input);
   const LeaseSummary& summary(LeaseId lease) const { return summaries_[lease]; }
   /// LeaseText::sent_before() in nanoseconds.
   std::int64_t sent_before(LeaseId lease, std::size_t node, bool release) const;

@@ -51,6 +51,16 @@ TEST_CASE("a stopped attempt uses up a start, and never makes its occurrence don
   }
 }
 
+TEST_CASE("a keeper excludes a retry, in whatever order the servers get the two releases") {
+  // Three servers with unlimited attempts would take a minute.
+  const std::pair<std::size_t, std::uint32_t> cases[] = {{1, 0}, {1, 1}, {kNodes, 1}};
+  for (const auto& [servers, max_starts] : cases) {
+    Rules rules = for_occurrence(with_clocks(), servers, max_starts, 2);
+    rules.survivors = true;
+    check_sound("Timed: a job survives --max-run", rules);
+  }
+}
+
 TEST_CASE("a quorum limits an occurrence with any message order and expiry") {
   for (const std::uint32_t max_starts : {1U, 0U}) {
     const Rules rules = for_occurrence(without_clocks(), kNodes, max_starts, 2);

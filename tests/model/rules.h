@@ -83,6 +83,8 @@ struct Rules {
   std::uint8_t declines = 0;
   /// With an occurrence: COMMAND may also exit with 0 after a stop, which is not a success.
   bool stops = false;
+  /// With an occurrence: COMMAND may survive --max-run, so that a keeper takes over.
+  bool survivors = false;
   /// A run begins only after the previous one has ended, whose requests may still be in flight.
   bool sequential = false;
   std::vector<std::uint8_t> floors = {0};

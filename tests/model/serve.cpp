@@ -157,6 +157,8 @@ void serve(Server& server, const Sender& sender, Message& message, const Rules& 
       return renew(server, sender, message, rules);
     case Operation::release:
       return release(server, sender, message, rules);
+    case Operation::record:
+      return record_start(server, sender, message.occurrence, rules.mutant);
   }
 }
 

@@ -20,8 +20,8 @@ enum class Stage : std::uint8_t {
   reply,    ///< executed; the reply is in flight
 };
 
-/// core::RequestKind in one byte.
-enum class Operation : std::uint8_t { acquire, heal, renew, release };
+/// core::RequestKind in one byte; `record` is a release that leaves the key unchanged.
+enum class Operation : std::uint8_t { acquire, heal, renew, release, record };
 
 /// A request or, once executed, its reply.
 struct Message {
@@ -92,8 +92,8 @@ struct Site {
   Server server;
 };
 
-/// COMMAND is modelled only with an occurrence.
-enum class Job : std::uint8_t { none, granted, running };
+/// COMMAND is modelled only with an occurrence. It is `kept` if it has survived --max-run.
+enum class Job : std::uint8_t { none, granted, running, kept };
 
 struct Client {
   LeaseId lease = 0;     ///< 0: no process
@@ -148,6 +148,7 @@ struct Action {
     release,         ///< a client receives Release; arg: an Exit
     start,           ///< COMMAND starts
     decline,         ///< the guard declines to start COMMAND
+    fork_keeper,     ///< the runner sends its result and exits, and the keeper continues the lease
     crash,           ///< a client's process is killed
     disconnect,      ///< the connection is lost
     connect,         ///< a pending connection is established

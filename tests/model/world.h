@@ -105,6 +105,7 @@ class World {
   void job_actions(const State& state, std::uint8_t client, std::vector<Action>& list) const;
   void start_job(std::uint8_t client);
   void decline_job(std::uint8_t client);
+  void fork_keeper(std::uint8_t client);
   void end_job(std::uint8_t client, Exit exit);
   void observe_attempt(std::uint8_t client);
   void count_vote(std::uint8_t client, std::uint8_t node, const Message& reply);

@@ -35,11 +35,15 @@ void World::job_actions(const State& state, std::uint8_t index, std::vector<Acti
   if (client.job == Job::running) {
     release(Exit::success);
     release(Exit::failure);
+    if (rules_.survivors && considers_lease_valid(client))
+      list.push_back({Action::fork_keeper, index});
     if (!rules_.stops) return;
     release(Exit::stopped);
-    release(Exit::survived);
+    release(Exit::hung_up);
     return;
   }
+  if (client.job == Job::kept) return release(Exit::survived);
+
   // The guard starts COMMAND only while the lease is valid.
   const bool valid = considers_lease_valid(client);
   if (valid) list.push_back({Action::start, index});

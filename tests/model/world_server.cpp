@@ -60,6 +60,9 @@ std::optional<Violation> World::apply(State& state, const Action& action) {
     case Action::decline:
       decline_job(action.client);
       break;
+    case Action::fork_keeper:
+      fork_keeper(action.client);
+      break;
     case Action::crash:
       --state.crashes;
       state.faulted = 1;
@@ -153,6 +156,32 @@ void World::serve_orphan(std::uint8_t node, std::uint8_t which) {
   execute(node, orphan, message);
 }
 
+/// The requests of the exiting runner become orphans, and the keeper has to reconnect.
+void World::fork_keeper(std::uint8_t index) {
+  Client& client = state_->clients[index];
+  client.job = Job::kept;
+  state_->faulted = 1;  // the new connections can take any time
+  state_->clients[1U - index].other_running = 0;
+
+  const Input release{.kind = Input::release, .exit = Exit::forked};
+  for (const Effect& effect : cache_.step_copy(client.lease, client.age, release)) {
+    if (effect.kind != Effect::send) continue;
+    add_orphan(state_->sites[effect.node].server,
+               {.present = 1,
+                .client = index,
+                .run = client.run,
+                .kind = effect.keeps_key ? Operation::record : Operation::release,
+                .attempt = effect.attempt,
+                .occurrence = effect.occurrence});
+  }
+
+  const auto nodes = static_cast<std::uint8_t>(rules_.lease.servers);
+  for (std::uint8_t node = 0; node < nodes; ++node) {
+    make_orphans(index, node, false);
+    fail_requests(index, node);
+  }
+}
+
 /// The connection is lost or cannot be established.
 void World::disconnect(std::uint8_t client, std::uint8_t node) {
   make_orphans(client, node, true);
@@ -191,7 +220,8 @@ void World::drop_inert_orphans(Server& server) const {
   const auto is_inert = [&](const Orphan& orphan) {
     if (orphan.present == 0) return true;
     if (orphan.kind == Operation::acquire || orphan.kind == Operation::heal) return false;
-    if (orphan.kind == Operation::release && orphan.occurrence.start.present()) return false;
+    const bool is_release = orphan.kind == Operation::release || orphan.kind == Operation::record;
+    if (is_release && orphan.occurrence.start.present()) return false;
     if (rules_.mutant == Mutant::release_any || rules_.mutant == Mutant::renew_recreates) {
       return false;
     }

@@ -355,7 +355,8 @@ TEST_CASE("the stop checks detect a false success and an early release") {
   CHECK(is_detected(stop_plan_from_seed, Check::false_success, {.stops_count_as_success = true}));
   CHECK(
       is_detected(stop_plan_from_seed, Check::false_success, {.pending_signals_are_missed = true}));
-  CHECK(is_detected(stop_plan_from_seed, Check::early_release, {.steps_are_missed = true}));
+  CHECK(is_detected(stop_plan_from_seed, Check::early_release, {.stops_are_not_recorded = true}));
+  CHECK(is_detected(stop_plan_from_seed, Check::early_release, {.keeper_exits = true}));
 }
 
 TEST_CASE("the report checks detect failures that no host prints") {

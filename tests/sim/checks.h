@@ -57,9 +57,9 @@ enum class Check {
   unreported,        ///< no occurrence fails silently; see report_checks.h
   false_success,     ///< an attempt that a signal has cut short is not recorded as a success
   false_stop,     ///< an attempt that has exited with 0 before any signal is not recorded as killed
-  early_release,  ///< the lock is kept for the step of a stopped job; see stop_checks.h
+  early_release,  ///< the lock is kept for the child of a stopped job; see stop_checks.h
   needless_wait,  ///< but not after a normal exit
-  late_signal,    ///< no signal is sent during that wait
+  late_signal,    ///< no signal is sent while a keeper holds the lock
 };
 inline constexpr int kChecks = 36;
 

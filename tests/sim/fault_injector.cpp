@@ -74,7 +74,11 @@ void FaultInjector::schedule_stop() {
       host.pause_runner(world_.schedule.now() + world_.rng.up_to(world_.plan.timing.ttl / 2));
 
     const int number = world_.rng.one_in(2) ? SIGTERM : SIGHUP;
-    world_.rng.one_in(2) ? host.signal(number) : host.signal_group(number);
+    if (world_.rng.one_in(4)) {
+      host.hang_up();
+    } else {
+      world_.rng.one_in(2) ? host.signal(number) : host.signal_group(number);
+    }
     schedule_stop();
   });
 }

@@ -54,7 +54,7 @@ void Guard::begin_job() {
   state_ = State::guarding;
   const core::Timing& timing = world_.plan.timing;
   schedule_.emplace(timing.kill_after, timing.kill_margin + Duration::seconds(2),
-                    core::Leftover::wait, local() + host_.command().max_run, /*may_watch=*/true);
+                    host_.command().leftover, local() + host_.command().max_run);
   start_unchecked(spec_);
   host_.post(core::Started{});
   for (const auto& request : std::exchange(requests_, {})) request();
@@ -65,8 +65,9 @@ void Guard::begin_job() {
 void Guard::start_unchecked(const Job& job) {
   ++job_;
   job_alive_ = true;
-  step_alive_ = job.step > Duration();
+  child_alive_ = job.child > Duration();
   exit_reported_ = false;
+  awaits_runner_ = true;
   was_interrupted_ = false;
   host_.job_began = world_.schedule.now();
   host_.job_ended = TimePoint::never();
@@ -87,44 +88,66 @@ void Guard::end_job(std::uint64_t job, core::CommandStatus status) {
   job_alive_ = false;
   host_.job_ended = world_.schedule.now();
   world_.checks.on_job_end(host_, status);
-  if (step_alive_) world_.schedule.in(spec_.step, [this, job] { end_step(job); });
+  if (child_alive_) world_.schedule.in(spec_.child, [this, job] { end_child(job); });
   process.when_running([this, job, status] {
     if (state_ != State::guarding || job != job_) return;
-    host_.post(core::CommandEnded{status});
+    host_.post(core::CommandEnded{status, local()});
     exit_reported_ = true;
     report_status();
+    poll_in(Duration::milliseconds(1));
   });
 }
 
-void Guard::end_on_signal(int signal) {
+void Guard::end_on_signal(int signal, bool is_hangup) {
   if (!spec_.exits_on_signal) return;
-  world_.schedule.in(spec_.exit_delay, [this, job = job_, signal] {
-    // A program that exits after HUP decides itself whether that is a success.
-    const bool is_handled = spec_.handles_signals && signal != SIGHUP;
+  // A program that exits after any other HUP, or much later, decides itself whether that is a
+  // success.
+  const bool is_stop = signal != SIGHUP || (is_hangup && spec_.exit_delay < Duration::seconds(5));
+  const bool is_handled = spec_.handles_signals && is_stop;
+
+  world_.schedule.in(spec_.exit_delay, [this, job = job_, signal, is_handled] {
     if (job == job_ && job_alive_) was_interrupted_ = true;
     end_job(job, {.signalled = !is_handled, .value = is_handled ? 0 : signal});
   });
 }
 
-void Guard::end_step(std::uint64_t job) {
-  if (job != job_ || !std::exchange(step_alive_, false)) return;
-  world_.record(host_.index, "step exits");
+void Guard::end_child(std::uint64_t job) {
+  if (job != job_ || !std::exchange(child_alive_, false)) return;
+  world_.record(host_.index, "child exits");
   process.when_running([this, job] {
     if (state_ == State::guarding && job == job_ && exit_reported_) report_status();
   });
 }
 
-void Guard::report_status() {
-  perform(schedule_->step(local(), core::TreeStatus{.main_ended = true,
-                                                    .session_empty = true,
-                                                    .tree_empty = !step_alive_,
-                                                    .has_steps = step_alive_}));
+void Guard::kill_child() {
+  if (child_alive_ && !spec_.is_child_unkillable)
+    world_.schedule.in(world_.kill_time(), [this, job = job_] { end_child(job); });
 }
 
-core::ProcessesEnded Guard::processes_ended(bool has_steps) const {
-  const bool had_pending_signal =
-      host_.has_pending_termination() && !world_.plan.broken.pending_signals_are_missed;
-  return {.at = local(), .had_pending_signal = had_pending_signal, .has_steps = has_steps};
+/// Like the real guard, has recorded the child's session only if the job was stopped.
+void Guard::report_status() {
+  const bool is_leftover = child_alive_ && schedule_->is_stopped(local());
+  perform(schedule_->step(local(), core::TreeStatus{.main_ended = true,
+                                                    .leftovers_ended = !is_leftover,
+                                                    .tree_empty = !child_alive_,
+                                                    .awaits_runner = awaits_runner_}));
+  schedule_tick();
+}
+
+void Guard::poll_in(Duration delay) {
+  world_.schedule.in(delay, [this, job = job_, delay] {
+    process.when_running([this, job, delay] {
+      if (state_ != State::guarding || job != job_ || !child_alive_) return;
+      report_status();
+      poll_in(std::min(delay * 2, Duration::milliseconds(500)));
+    });
+  });
+}
+
+void Guard::finish_if_ended() {
+  if (!exit_reported_) return;
+  awaits_runner_ = false;
+  if (schedule_->spares_daemons()) report_status();
 }
 
 void Guard::publish(const core::Publish& request) {
@@ -158,6 +181,22 @@ void Guard::stop(const core::StopTree& request) {
   });
 }
 
+void Guard::report_stop(const core::JobStopped& stopped) {
+  if (world_.plan.broken.stops_are_not_recorded) return;
+  when_started([this, stopped] { perform(schedule_->step(local(), stopped)); });
+}
+
+void Guard::acknowledge_exit() {
+  when_started([this] { finish_if_ended(); });
+}
+
+void Guard::end_leftovers() {
+  when_started([this] {
+    perform(schedule_->step(local(), core::EndLeftovers{}));
+    schedule_tick();
+  });
+}
+
 void Guard::forward(const core::Forward& request) {
   when_started([this, request] {
     if (request.signal == SIGTSTP) return host_.post(core::CommandStopped{SIGTSTP});
@@ -170,6 +209,7 @@ void Guard::runner_gone() {
   runner_gone_ = true;
   process.when_running([this] {
     if (state_ != State::guarding) return;
+    finish_if_ended();
     perform(schedule_->step(local(), core::RunnerGone{}));
     schedule_tick();
   });
@@ -210,6 +250,7 @@ void Guard::schedule_tick() {
   world_.schedule.at(when + late, [this, number = ++tick_] {
     process.when_running([this, number] {
       if (number != tick_ || state_ != State::guarding) return;
+      if (schedule_->wakeup(page_) <= local()) finish_if_ended();
       perform(schedule_->step(local(), core::GuardTick{page_}));
       schedule_tick();
     });
@@ -219,7 +260,7 @@ void Guard::schedule_tick() {
 void Guard::perform(const core::StopEffects& effects) {
   for (const core::StopEffect effect : effects) {
     switch (effect) {
-      case core::StopEffect::signal_session:
+      case core::StopEffect::signal_leftovers:
       case core::StopEffect::signal_tree:
         world_.record(host_.index, "job receives the stop signal");
         world_.checks.stops.on_signal_sent(host_);
@@ -229,12 +270,16 @@ void Guard::perform(const core::StopEffects& effects) {
       case core::StopEffect::kill_tree:
         world_.checks.stops.on_signal_sent(host_);
         end_job_in(world_.kill_time(), kKilled);
-        if (step_alive_ && !spec_.is_step_unkillable)
-          world_.schedule.in(world_.kill_time(), [this, job = job_] { end_step(job); });
+        kill_child();
+        break;
+      case core::StopEffect::kill_leftovers:
+        world_.checks.stops.on_signal_sent(host_);
+        kill_child();
         break;
       case core::StopEffect::report_leftovers:
-      case core::StopEffect::kill_session:
-        break;  // simulated jobs have no background processes
+        world_.record(host_.index, "the child is a leftover process");
+        world_.checks.stops.on_leftover(host_);
+        break;
       case core::StopEffect::report_stop_deadline:
         world_.record(host_.index, "guard reaches the stop deadline");
         world_.checks.on_stop_deadline(host_);
@@ -244,19 +289,20 @@ void Guard::perform(const core::StopEffects& effects) {
       case core::StopEffect::report_max_run:
         host_.post(core::MaxRunReached{});
         break;
-      case core::StopEffect::report_unkillable:
-        world_.record(host_.index, "guard cannot kill the step");
+      case core::StopEffect::report_survivors:
+        world_.record(host_.index, "guard cannot kill the child");
         if (schedule_->state() == core::StopSequence::State::over) state_ = State::finished;
         runner_gone_ ? host_.guard_ended()
-                     : host_.post(core::Unkillable{.is_watched = state_ != State::finished});
+                     : host_.post(core::Survivors{.is_watched = state_ != State::finished});
         break;
-      case core::StopEffect::report_steps:
-        host_.post(processes_ended(!world_.plan.broken.steps_are_missed));
-        break;
-      case core::StopEffect::finish:
+      case core::StopEffect::finish: {
         state_ = State::finished;
-        runner_gone_ ? host_.guard_ended() : host_.post(processes_ended(false));
+        const bool had_pending_signal =
+            host_.has_pending_termination() && !world_.plan.broken.pending_signals_are_missed;
+        runner_gone_ ? host_.guard_ended()
+                     : host_.post(core::ProcessesEnded{local(), had_pending_signal});
         return;
+      }
     }
   }
 }

@@ -25,9 +25,9 @@ struct Job {
   int status = 0;                 ///< exit status on normal completion
   bool executable = true;
   bool handles_signals = false;  ///< it exits with 0 on a signal, before its work is done
-  /// How long a step outlives COMMAND. It gets no signal, unless the whole tree is stopped.
-  Duration step = {};
-  bool is_step_unkillable = false;
+  /// How long a child in another session outlives COMMAND. Only SIGKILL ends it earlier.
+  Duration child = {};
+  bool is_child_unkillable = false;
 };
 
 class Guard {
@@ -38,6 +38,9 @@ class Guard {
   void start(const core::Spawn& spawn, const Job& job);
   void publish(const core::Publish& request);
   void stop(const core::StopTree& request);
+  void report_stop(const core::JobStopped& stopped);
+  void acknowledge_exit();
+  void end_leftovers();
   void forward(const core::Forward& request);
   void runner_gone();
   /// The runner has exited normally, which ends a guard that only watches.
@@ -46,7 +49,7 @@ class Guard {
   void kill_tree();
 
   /// The job receives a signal that requests its end.
-  void end_on_signal(int signal);
+  void end_on_signal(int signal, bool is_hangup = false);
   /// SIGKILL to the guard.
   void kill();
   /// Starts the job without checking for a lease. Public for defect injection.
@@ -54,7 +57,7 @@ class Guard {
 
   bool exists() const { return state_ == State::starting || state_ == State::guarding; }
   bool job_alive() const { return job_alive_; }
-  bool step_alive() const { return step_alive_; }
+  bool child_alive() const { return child_alive_; }
   /// Whether a signal has cut the last job short.
   bool was_interrupted() const { return was_interrupted_; }
   bool dead() const { return state_ == State::dead; }
@@ -70,9 +73,11 @@ class Guard {
   void begin_job();
   void when_started(std::function<void()> what);
   void end_job(std::uint64_t job, core::CommandStatus status);
-  void end_step(std::uint64_t job);
+  void end_child(std::uint64_t job);
   void report_status();
-  core::ProcessesEnded processes_ended(bool has_steps) const;
+  void finish_if_ended();
+  void poll_in(Duration delay);
+  void kill_child();
   void schedule_tick();
   void perform(const core::StopEffects& effects);
   void end_job_in(Duration span, core::CommandStatus status);
@@ -91,8 +96,9 @@ class Guard {
   bool runner_gone_ = false;
   bool past_stop_deadline_ = false;
   bool job_alive_ = false;
-  bool step_alive_ = false;
+  bool child_alive_ = false;
   bool exit_reported_ = false;
+  bool awaits_runner_ = true;
   bool was_interrupted_ = false;
   std::uint64_t job_ = 0;      ///< counts jobs
   std::uint64_t started_ = 0;  ///< counts guards

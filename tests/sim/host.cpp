@@ -71,6 +71,7 @@ void Host::begin(const Command& command) {
   config.supervision.max_run = command.max_run;
   config.supervision.min_hold = world_.plan.min_hold;
   config.supervision.once_per = world_.plan.once_per;
+  config.supervision.leftover = command.leftover;
   config.supervision.shares_terminal = true;
   config.supervision.fails_if_stopped =
       !command.occurrence.empty() && !world_.plan.broken.stops_count_as_success;
@@ -79,7 +80,7 @@ void Host::begin(const Command& command) {
   inbox_.clear();
   floors_.clear();
   runner.end();
-  was_paused_ = false;
+  was_paused_ = is_keeper_ = false;
   verdict.reset();
   ended = TimePoint::never();
   attempt_ = core::Attempt();
@@ -123,13 +124,13 @@ static bool is_any_of(const core::RunInput& input) {
   return (std::holds_alternative<Inputs>(input) || ...);
 }
 
-static bool is_signal(const core::RunInput& input, int number) {
+static bool is_termination(const core::RunInput& input) {
   const auto* const signal = std::get_if<core::SignalArrived>(&input);
-  return signal != nullptr && signal->number == number;
+  return signal != nullptr && (signal->number == SIGTERM || signal->number == SIGHUP);
 }
 
 bool Host::has_pending_termination() const {
-  return std::ranges::any_of(inbox_, [](const auto& input) { return is_signal(input, SIGTERM); });
+  return std::ranges::any_of(inbox_, is_termination);
 }
 
 /// Feeds the inputs that match, in their order.
@@ -140,14 +141,9 @@ void Host::feed_first(bool (*matches)(const core::RunInput&)) {
 
   for (const core::RunInput& input : first) {
     // As in Runtime::feed_guard(), a signal that may have ended the job precedes its end.
-    const bool is_watching =
-        run_ && run_->supervision().state() == core::Supervision::State::watching;
-    if (is_any_of<core::CommandEnded, core::ProcessesEnded>(input) && !is_watching) {
-      feed_first([](const core::RunInput& other) {
-        return is_signal(other, SIGTERM) || is_signal(other, SIGHUP);
-      });
-    }
+    if (is_any_of<core::CommandEnded, core::ProcessesEnded>(input)) feed_first(is_termination);
     if (run_) feed(input);
+    if (run_ && is_any_of<core::CommandEnded>(input)) guard.acknowledge_exit();
   }
 }
 
@@ -159,7 +155,7 @@ void Host::turn() {
   feed_first(
       is_any_of<core::Started, core::ExecFailed, core::StartDeclined, core::CommandEnded,
                 core::ProcessesEnded, core::StopDeadlineReached, core::MaxRunReached,
-                core::Unkillable, core::GuardDied, core::CommandStopped, core::CommandContinued>);
+                core::Survivors, core::GuardDied, core::CommandStopped, core::CommandContinued>);
   feed_first(is_any_of<core::ServerLink>);
   if (run_) feed(core::Tick{});
   while (run_ && !inbox_.empty()) {
@@ -171,6 +167,7 @@ void Host::turn() {
   for (const auto& link : links) {
     if (run_) link->set_limit(run_->lease().connect_limit());
   }
+  if (std::exchange(needs_keeper_, false) && run_) start_keeper();
   world_.checks.on_wakeup(*this, inputs, effects_);
   schedule_turn();
 }
@@ -189,7 +186,7 @@ void Host::feed(const core::RunInput& input) {
   for (const core::RunEffect& effect : effects) {
     ++effects_;
     record_effect(effect);
-    world_.mail.on_effect(*this, effect);
+    if (!is_keeper_) world_.mail.on_effect(*this, effect);
     perform(effect);
     if (!run_) return;
   }
@@ -236,9 +233,14 @@ void Host::perform(const core::RunEffect& effect) {
   } else if (const auto* forward = std::get_if<core::Forward>(&effect)) {
     world_.checks.stops.on_signal_sent(*this);
     guard.forward(*forward);
-  } else if (const auto* work = std::get_if<core::WorkRemains>(&effect)) {
-    world_.record(index, work->is_awaited ? "waits for the step" : "leaves the step running");
-    if (work->is_awaited) world_.checks.stops.on_wait(*this);
+  } else if (const auto* stopped = std::get_if<core::JobStopped>(&effect)) {
+    guard.report_stop(*stopped);
+  } else if (std::holds_alternative<core::EndLeftovers>(effect)) {
+    guard.end_leftovers();
+  } else if (std::holds_alternative<core::StartKeeper>(effect)) {
+    needs_keeper_ = true;
+  } else if (std::holds_alternative<core::LeaveSurvivors>(effect)) {
+    world_.record(index, "leaves the child running");
   } else if (std::holds_alternative<core::KillGuard>(effect)) {
     guard.kill();
   } else if (std::holds_alternative<core::KillTree>(effect)) {
@@ -251,6 +253,37 @@ void Host::perform(const core::RunEffect& effect) {
       result.ending = world_.plan.broken.unavailable_reported_as.value_or(result.ending);
     finish(result);
   }
+}
+
+Message Host::message_of(const core::Request& request) const {
+  // A result is sent with attempt 0 to a server that has not received any acquire.
+  const std::size_t number = request.attempt.get();
+  const std::uint64_t floor = number == 0 ? 0 : floors_[number - 1];
+
+  Message message{request, run_id_, world_.schedule.now(), floor, command_.occurrence};
+  message.ttl = command_.ttl;
+  if (world_.plan.broken.release_omits_result) message.request.end.reset();
+  return message;
+}
+
+/// This host continues as the keeper. The original runner sends its release once, and exits.
+void Host::start_keeper() {
+  if (run_->supervision().state() != core::Supervision::State::keeping) return;
+  world_.record(index, "starts the keeper");
+
+  core::Run original = *run_;
+  std::vector<std::optional<Message>> releases(links.size());
+  for (const core::RunEffect& effect : original.step(local(), core::KeeperStarted{})) {
+    const auto* const out = std::get_if<core::Send>(&effect);
+    if (out == nullptr) continue;
+    world_.checks.stops.on_keeper(*this, out->request);
+    releases[out->server.get()] = message_of(out->request);
+  }
+
+  world_.mail.on_run_end(*this, {.ending = core::Ending::survivors});
+  is_keeper_ = true;
+  for (std::size_t i = 0; i < links.size(); ++i) links[i]->leave_to_parent(releases[i]);
+  if (world_.plan.broken.keeper_exits) post(core::KeeperStarted{});
 }
 
 void Host::send(const core::Send& out) {
@@ -270,11 +303,7 @@ void Host::send(const core::Send& out) {
     attempt_began_ = world_.schedule.now();
     world_.checks.occurrences.on_attempt(*this);
   }
-  // A result is sent with attempt 0 to a server that has not received any acquire.
-  const std::uint64_t floor = number == 0 ? 0 : floors_[number - 1];
-  Message message{out.request, run_id_, world_.schedule.now(), floor, command_.occurrence};
-  message.ttl = command_.ttl;
-  if (world_.plan.broken.release_omits_result) message.request.end.reset();
+  const Message message = message_of(out.request);
   ++world_.counts.requests;
   world_.checks.on_request(*this, out.server.get(), message);
   link.send(message);
@@ -294,7 +323,7 @@ void Host::finish(const core::Verdict& what) {
                 static_cast<std::uint64_t>(what.value));
   verdict = what;
   world_.checks.on_run_end(*this, what);
-  world_.mail.on_run_end(*this, what);
+  if (!is_keeper_) world_.mail.on_run_end(*this, what);
   guard.run_ended();
   end_run();
 }
@@ -338,6 +367,13 @@ void Host::signal_group(int number) {
   if (run_) world_.checks.stops.on_signal(*this, number);
   post(core::SignalArrived{.number = number});
   if (guard.job_alive()) guard.end_on_signal(number);
+}
+
+void Host::hang_up() {
+  world_.record(index, "loses its terminal");
+  if (run_) world_.checks.stops.on_hangup(*this);
+  post(core::SignalArrived{.number = SIGHUP, .terminal_is_lost = true});
+  if (guard.job_alive()) guard.end_on_signal(SIGHUP, /*is_hangup=*/true);
 }
 
 void Host::jump_wall_clock(Duration span) {

@@ -25,6 +25,7 @@ struct Command {
   Duration max_run = Duration::infinite();
   bool kill_after_signal = false;
   Job job;
+  core::Leftover leftover = core::Leftover::wait;
   std::string occurrence = {};   ///< the ID; empty for a plain run
   std::uint32_t max_starts = 0;  ///< as in core::LeaseConfig
   /// Replaces the TTL of the plan. The checks of rates and progress still assume that one.
@@ -47,6 +48,8 @@ class Host {
   void signal(int number);
   /// Delivers it to the job too, as `kill %1` does.
   void signal_group(int number);
+  /// The terminal of the runner and the job is gone.
+  void hang_up();
   /// Reports a forward wall clock jump to the runner. Does not affect fencing tokens.
   void jump_wall_clock(Duration span);
   /// Queues an input for the runner's next iteration.
@@ -54,7 +57,7 @@ class Host {
   /// Called by the guard when it exits after the runner has died.
   void guard_ended();
 
-  /// Whether the runner has a TERM that it has not read yet.
+  /// Whether the runner has a TERM or HUP that it has not read yet.
   bool has_pending_termination() const;
 
   TimePoint local() const;
@@ -94,7 +97,9 @@ class Host {
   void feed_first(bool (*matches)(const core::RunInput&));
   void feed(const core::RunInput& input);
   void perform(const core::RunEffect& effect);
+  Message message_of(const core::Request& request) const;
   void send(const core::Send& send);
+  void start_keeper();
   void suspend();
   void finish(const core::Verdict& what);
   void end_run();
@@ -118,6 +123,8 @@ class Host {
   std::vector<std::uint64_t> floors_;  ///< wall clock at the beginning of each attempt
   TimePoint valid_until_ = TimePoint::past();
   bool was_paused_ = false;
+  bool needs_keeper_ = false;
+  bool is_keeper_ = false;  ///< it has no output
 };
 
 }  // namespace redlock::sim

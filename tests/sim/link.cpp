@@ -91,13 +91,26 @@ void Link::close() {
   replica_wait_.reset();
 }
 
+void Link::leave_to_parent(const std::optional<Message>& last) {
+  if (up_ && last) {
+    transmit(*last);
+    pending_.pop_back();
+  }
+  abandon_connection(true);
+  fail_requests(false);
+}
+
 void Link::disconnect(bool refused) {
-  core::Outcome outcome;
-  outcome.transient = !refused;
   world_.record(host_.index, up_ ? "loses the connection to node %n" : "cannot reach node %n",
                 server_.index);
   last_outage_ = world_.schedule.now();
   abandon_connection(world_.rng.one_in(2));
+  fail_requests(refused);
+}
+
+void Link::fail_requests(bool refused) {
+  core::Outcome outcome;
+  outcome.transient = !refused;
   ++number_;
   const bool was_up = std::exchange(up_, false);
   connecting_ = watching_ = false;

@@ -32,6 +32,8 @@ class Link {
   void set_limit(Duration limit);
   /// Models process exit: the kernel still delivers the requests already sent.
   void close();
+  /// Models a fork: the parent sends `last` on the connection and exits, and this host reconnects.
+  void leave_to_parent(const std::optional<Message>& last);
   /// Resets the connection and notifies the runner.
   void reset_connection();
   /// Holds back traffic in one or both directions until `until`, or until heal() if never().
@@ -90,6 +92,7 @@ class Link {
   void try_connect(std::uint64_t number);
   /// Drops the connection and fails all its requests.
   void disconnect(bool refused = false);
+  void fail_requests(bool refused);
   void abandon_connection(bool delivers);
   void transmit(const Message& message);
   void pump_requests(std::uint64_t number);

@@ -2,7 +2,7 @@
 //
 // Unless noted below, every check applies to all generated plans, which satisfy these assumptions:
 // - Clock rates differ by less than the drift allowance (max_drift_ppm). Offsets are arbitrary.
-// - SIGKILL takes effect within the kill margin (max_kill_time), except on an unkillable step.
+// - SIGKILL takes effect within the kill margin (max_kill_time), except on an unkillable child.
 // - At least one of runner and guard is alive and not paused.
 // - Data loss on servers is limited in one of two ways.
 //
@@ -111,7 +111,8 @@ struct Defects {
   bool release_omits_result = false;   ///< as if no job had run
   bool stops_count_as_success = false;
   bool pending_signals_are_missed = false;  ///< by the guard, when the job ends
-  bool steps_are_missed = false;
+  bool stops_are_not_recorded = false;
+  bool keeper_exits = false;  ///< together with the original runner
 };
 
 struct Plan {
@@ -176,7 +177,7 @@ struct Plan {
   bool pauses = false;      ///< runners and guards are paused or suspended
   bool deaths = false;      ///< runners and guards are killed
   bool signals = false;     ///< runners receive SIGTERM
-  /// They also receive HUP, and signals to their group. Jobs may handle TERM, and may have steps.
+  /// They also receive HUP, and signals to their group. Jobs may handle TERM, and may have a child.
   bool stops = false;
   bool clock_jumps = false;    ///< wall clocks jump
   bool wait_timeouts = false;  ///< some runs have a wait timeout or do not wait

@@ -40,8 +40,8 @@ void add(Counts& sum, const Counts& counts) {
   sum.restarts += counts.restarts;
   sum.deaths += counts.deaths;
   sum.stopped_attempts += counts.stopped_attempts;
-  sum.awaited_steps += counts.awaited_steps;
-  sum.awaited_survivors += counts.awaited_survivors;
+  sum.awaited_children += counts.awaited_children;
+  sum.keepers += counts.keepers;
   sum.peak_requests = std::max(sum.peak_requests, counts.peak_requests);
   sum.peak_fault_free_requests =
       std::max(sum.peak_fault_free_requests, counts.peak_fault_free_requests);
@@ -107,8 +107,8 @@ void check_seeds(Plan (*plan_of)(std::uint64_t), std::uint64_t first, std::uint6
   if (count >= 300 && plan_of == late_plan_from_seed) CHECK(sum.late > 0);
   if (count >= 300 && sample.stops) {
     CHECK(sum.stopped_attempts > 0);
-    CHECK(sum.awaited_steps > 0);
-    CHECK(sum.awaited_survivors > 0);
+    CHECK(sum.awaited_children > 0);
+    CHECK(sum.keepers > 0);
   }
 
   // Such a plan has only one round, so it has no job at all if the checks excuse a miss.

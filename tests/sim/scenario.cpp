@@ -62,8 +62,9 @@ Command command_of(const Captured& c) {
     if (match("on error run", words, 0)) command.runs_unlocked = true;
     if (const auto m = match("fallback after TIME", words, 0)) command.fallback = m->times[0];
     if (match("handling TERM", words, 0)) command.job.handles_signals = true;
-    if (const auto m = match("step of TIME", words, 0)) command.job.step = m->times[0];
-    if (match("unkillable", words, 0)) command.job.is_step_unkillable = true;
+    if (const auto m = match("child of TIME", words, 0)) command.job.child = m->times[0];
+    if (match("unkillable", words, 0)) command.job.is_child_unkillable = true;
+    if (match("leftover release", words, 0)) command.leftover = core::Leftover::release;
     if (match("failing", words, 0)) command.job.status = 1;
     if (match("not executable", words, 0)) command.job.executable = false;
     if (const auto m = match("ttl TIME", words, 0)) command.ttl = m->times[0];
@@ -182,6 +183,7 @@ const std::vector<Statement<void>> kActions = {
     {"HOST's guard is killed", [](World& w, const Captured& c) { host(w, c).guard.kill(); }},
     {"HOST gets TERM", [](World& w, const Captured& c) { host(w, c).signal(SIGTERM); }},
     {"HOST gets HUP", [](World& w, const Captured& c) { host(w, c).signal(SIGHUP); }},
+    {"HOST loses its terminal", [](World& w, const Captured& c) { host(w, c).hang_up(); }},
     {"HOST is suspended", [](World& w, const Captured& c) { host(w, c).signal(SIGTSTP); }},
     {"the wall clock of HOST jumps by TIME",
      [](World& w, const Captured& c) { host(w, c).jump_wall_clock(c.times[0]); }},

@@ -21,9 +21,10 @@ Job random_job(World& world) {
   if (!world.plan.stops) return job;
 
   job.handles_signals = rng.one_in(2);
-  job.is_step_unkillable = rng.one_in(2);
+  job.is_child_unkillable = rng.one_in(2);
   // The guard reports an unkillable process after a little more than two seconds.
-  if (rng.one_in(2)) job.step = rng.up_to(job.is_step_unkillable ? Duration::seconds(5) : ttl * 2);
+  if (rng.one_in(2))
+    job.child = rng.up_to(job.is_child_unkillable ? Duration::seconds(5) : ttl * 2);
   return job;
 }
 
@@ -71,6 +72,8 @@ Command random_command(World& world) {
   }
   if (plan.max_run && rng.one_in(2)) command.max_run = rng.up_to(ttl * 2);
   command.kill_after_signal = rng.one_in(2);
+  if (plan.stops && rng.one_in(2))
+    command.leftover = rng.one_in(2) ? core::Leftover::kill : core::Leftover::release;
   if (!plan.occurrences.empty() && !rng.one_in(6)) choose_occurrence(world, command);
   if (plan.outage_limits && !rng.one_in(4)) {
     const Duration limit = rng.up_to(rng.one_in(2) ? ttl * 3 : ttl * 30);

@@ -36,8 +36,8 @@ struct Counts {
   std::uint64_t restarts = 0;
   std::uint64_t deaths = 0;
   std::uint64_t stopped_attempts = 0;  ///< jobs that have exited with 0, and count as killed
-  std::uint64_t awaited_steps = 0;
-  std::uint64_t awaited_survivors = 0;
+  std::uint64_t awaited_children = 0;
+  std::uint64_t keepers = 0;
   // The peak values observed by checks_rate.cpp.
   std::size_t peak_requests = 0;
   std::size_t peak_fault_free_requests = 0;

@@ -67,10 +67,9 @@ inline Driver in_state(State state) {
     case State::killing:
       static_cast<void>(d.step(GuardDied{}));
       break;
-    case State::watching:
-      static_cast<void>(d.step(SignalArrived{.number = SIGHUP}));
-      static_cast<void>(d.step(CommandEnded{{.signalled = true, .value = SIGHUP}}));
-      static_cast<void>(d.step(ProcessesEnded{.has_steps = true}));
+    case State::keeping:
+      static_cast<void>(d.step(MaxRunReached{}));
+      static_cast<void>(d.step(Survivors{.is_watched = true}));
       break;
     case State::releasing:
       static_cast<void>(d.step(CommandEnded{{.value = 3}}));
@@ -90,13 +89,12 @@ inline Driver in_state(State state) {
 inline std::string effect_names(const SupervisionEffects& effects) {
   std::string text;
   for (const SupervisionEffect& effect : effects) {
-    static constexpr const char* kNames[] = {"spawn", "publish", "stop",          "forward",
-                                             "adopt", "remains", "end_leftovers", "kill_guard",
-                                             "kill",  "suspend", "renew",         "suspend_lease",
-                                             "retry", "release", "abandon",       "finish"};
+    static constexpr const char* kNames[] = {
+        "spawn",         "publish",       "stop",       "forward", "record",  "keeper",
+        "leave",         "end_leftovers", "kill_guard", "kill",    "suspend", "renew",
+        "suspend_lease", "retry",         "release",    "abandon", "finish"};
     if (!text.empty()) text += ' ';
-    const auto* const record = std::get_if<RecordDescendants>(&effect);
-    text += record != nullptr && !record->adopts ? "record" : kNames[effect.index()];
+    text += kNames[effect.index()];
   }
   return text;
 }

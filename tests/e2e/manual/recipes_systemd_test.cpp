@@ -566,13 +566,12 @@ TEST_CASE("existing timer: dependent work inside the job runs once, and only aft
   CHECK(sandbox.ran() == "app-cleanup: prune\n");
 }
 
-/// Gives the original unit KillMode=process, and adapts the drop-in as the manual says, except for
-/// a shorter grace period.
+/// Gives the original unit KillMode=process, and adapts the drop-in as the manual says.
 void keep_kill_mode_process(const CleanupTimer& timer) {
   const std::string unit = "/usr/local/lib/systemd/system/" + kCleanupService;
   timer.sandbox.write(unit, timer.sandbox.read(unit) + "KillMode=process\n");
 
-  const std::string options = replace_all(timer_advice("--leftover"), "-k 5s", "-k 1s");
+  const std::string options = timer_advice("--leftover");
   const std::string drop_in = replace_all(timer.blocks.drop_in, timer_advice("=mixed"), "");
   write_files(timer.sandbox, replace_all(drop_in, "-E 0", "-E 0 " + options));
 }
@@ -596,7 +595,7 @@ TEST_CASE("existing timer: with KillMode=process, background processes finish wi
   CHECK(wait_until([&] { return sandbox.read("/srv/log") == "done\ndone\n"; }));
 }
 
-TEST_CASE("existing timer: with KillMode=process, a stopped job does not outlive its lock") {
+TEST_CASE("existing timer: with KillMode=process, a stopped job cleans up under its lock") {
   SKIP_UNLESS(is_privileged());
   SKIP_UNLESS(has_program("systemctl", "systemd"));
   CleanupTimer timer;
@@ -605,7 +604,7 @@ TEST_CASE("existing timer: with KillMode=process, a stopped job does not outlive
   // TERM ends only the shell, so its foreground command becomes a leftover process.
   sandbox.write("/usr/local/bin/cleanup", "#!/bin/sh\nworker && notify\n", 0755);
   sandbox.write("/usr/local/bin/worker",
-                "#!/bin/sh\ntrap '' TERM\necho $$ > /srv/pid\nexec sleep 900\n", 0755);
+                "#!/bin/sh\ntrap 'sleep 1; exit' TERM\necho $$ > /srv/pid\nsleep 900\n", 0755);
   const SystemdHost host(sandbox);
   const Launch find_worker = host.shell("kill -0 $(cat /srv/pid)");
   host.systemctl("start --no-block app-cleanup");

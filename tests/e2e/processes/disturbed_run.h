@@ -27,11 +27,15 @@ inline const std::string kProcessCalls =
     "%process,%signal,pidfd_open,getpgid,setpgid,getsid,setsid,getppid,prctl,openat,sendto,"
     "recvfrom,?poll,ppoll";
 
+/// Variations of a scenario disturb only these calls.
+inline const std::string kSignalCalls = "kill,pidfd_send_signal";
+
 /// What the test does once the job has created the file `ready`.
 enum class Action {
   none,
   terminate,       ///< SIGTERM to the runner
   terminate_both,  ///< SIGTERM to the runner and COMMAND, as from a signal to their process group
+  hang_up,         ///< SIGHUP to the runner
   delete_key,      ///< the lease is lost
   kill_guard,
   kill_runner,
@@ -55,6 +59,8 @@ struct Scenario {
   std::string fault = "delay_enter=60ms";
   /// How many consecutive calls are disturbed.
   int count = 1;
+  /// Every attempt to signal a process fails, as if the job had become another user.
+  bool is_unkillable = false;
 };
 
 /// strace disturbs `step` in every process. This is the moment when the `rank`th has reached it.
@@ -95,7 +101,8 @@ class Trial {
     std::map<Step, int> ranks;
     bool has_begun = false;
     for (const TracedCall& call : read_partial_strace(dir_.file("strace"))) {
-      if (call.name.empty()) continue;
+      if (call.name.empty() || (scenario_.is_unkillable && contains(kSignalCalls, call.name)))
+        continue;
       const Step step{call.name, ++occurrences[call.pid][call.name]};
       const int rank = ++ranks[step];
       if (has_begun) points.push_back({step, rank});
@@ -116,6 +123,10 @@ class Trial {
     dir_.write("dump", "#!/bin/sh\necho $$ >> pids; : > ready; exec sleep 100\n", 0755);
 
     std::vector<std::string> tracing{"--trace=socketpair," + scenario_.calls};
+    if (scenario_.is_unkillable) {
+      tracing.front() += "," + kSignalCalls;
+      tracing.push_back("--inject=" + kSignalCalls + ":error=EPERM");
+    }
     if (point_) tracing.push_back(point_->step.inject(scenario_.fault, scenario_.count));
     return Launch({"sh", "-c", caller, name_})
         .args(strace_until_exec(dir_.file("strace"), tracing))
@@ -158,6 +169,9 @@ class Trial {
         ::kill(runner, SIGTERM);
         ::kill(command_and_guard.at(0), SIGTERM);
         break;
+      case Action::hang_up:
+        ::kill(runner, SIGHUP);
+        break;
       case Action::delete_key:
         server_.del("lock:" + name_);
         ::kill(runner, SIGCONT);  // triggers a renewal
@@ -197,6 +211,7 @@ class Trial {
     CHECK_SAFETY(!exists(dir_.file("continued")));
     CHECK(std::stoi(read("status")) == scenario_.status);
     CHECK(caller_.out() == scenario_.out);
+    if (scenario_.is_unkillable) CHECK(!server_.exists("lock:" + name_));
 
     if (scenario_.history.empty()) return;
     const std::string history = redlock(server_, {"--history", name_}).run().out;

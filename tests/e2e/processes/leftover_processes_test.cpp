@@ -48,7 +48,7 @@ TEST_CASE("wait (default): the lock stays held, and the leftovers are listed aft
     CHECK(contains(run.err(), "COMMAND has ended, but processes that it started still run: pid "));
     CHECK(
         contains(run.err(), "; " + phrase::kHoldingUntilExit +
-                                "; use --leftover release -k 5s for a server "
+                                "; use --leftover release for a server "
                                 "that was started on purpose, or --leftover kill to stop them\n"));
     for (const pid_t pid : job.pids()) CHECK(contains(run.err(), std::to_string(pid)));
     CHECK(holds_for(milliseconds(1'200), [&] { return job.server.exists(kJobKey); }));
@@ -137,7 +137,7 @@ TEST_CASE("after TERM, the lock stays held for a child in another session, as wi
   run.signal(SIGTERM);
   CHECK(wait_until([&run] { return contains(run.err(), phrase::kHoldingUntilExit); }));
   CHECK(contains(run.err(), "COMMAND has ended after a forwarded SIGTERM, but processes that it"));
-  CHECK(contains(run.err(), "; daemons that have left its session do not get that signal; " +
+  CHECK(contains(run.err(), "; those in other sessions did not get that signal; " +
                                 phrase::kHoldingUntilExit +
                                 "; use --leftover kill or -k to stop them\n"));
   CHECK(server.exists(kJobKey));
@@ -162,7 +162,7 @@ TEST_CASE("after TERM, --leftover kill and -k each stop a child in another sessi
   }
 }
 
-TEST_CASE("after TERM, a process that has ignored it is not called a daemon") {
+TEST_CASE("after TERM, a process that has ignored it is not said to have missed it") {
   RedisServer server;
   const TempDir dir;
   const std::string work = "(trap '' TERM; touch " + dir.file("in") + "; until [ -e " +
@@ -171,7 +171,7 @@ TEST_CASE("after TERM, a process that has ignored it is not called a daemon") {
   run.run_until([&] { return exists(dir.file("in")); });
   run.signal(SIGTERM);
   CHECK(wait_until([&run] { return contains(run.err(), "use --leftover kill or -k"); }));
-  CHECK(!contains(run.err(), "daemons"));
+  CHECK(!contains(run.err(), "other sessions"));
   touch(dir.file("go"));
   CHECK_EXIT(run.wait(), killed_by(SIGTERM));
 }

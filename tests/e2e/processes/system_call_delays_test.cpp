@@ -13,8 +13,6 @@ namespace {
 const std::string kScript = "dump; : > continued";
 /// timeout(1) creates a process group. The script has a shell on each side of it.
 const std::string kTimeoutScript = "timeout 1h sh -c 'dump; : > continued'; : > continued";
-/// Variations of a scenario disturb only these calls.
-const std::string kSignalCalls = "kill,pidfd_send_signal";
 const std::string kLostHistory = "stopped: lease lost";
 
 TEST_CASE("a script in a shared process group does not continue after TERM") {
@@ -198,6 +196,41 @@ TEST_CASE("with -k, a TERM that also reaches COMMAND directly stops its child in
   check_each_call({.script = "setsid dump; : > continued",
                    .options = {"-k", "5s"},
                    .action = Action::terminate_both});
+}
+
+TEST_CASE("after HUP, the lock outlasts a child in another session, or --leftover kill stops it") {
+  check_each_call({.script = "setsid sh -c 'echo $$ > pids; : > ready; until grep -q \" Z \" "
+                             "/proc/$0/stat; do sleep 0.02; done; sleep 0.3' $$; : > continued",
+                   .action = Action::hang_up,
+                   .status = 128 + SIGHUP,
+                   .history = "killed by SIGHUP",
+                   .calls = "sendto,recvfrom,waitid,getsid," + kSignalCalls});
+  check_each_call({.script = "setsid dump; : > continued",
+                   .options = {"--leftover=kill"},
+                   .action = Action::hang_up,
+                   .status = 128 + SIGHUP,
+                   .history = "killed by SIGHUP",
+                   .calls = "sendto,recvfrom," + kSignalCalls});
+}
+
+TEST_CASE("--leftover release waits for a cleanup, even if TERM has reached COMMAND first") {
+  check_each_call({.script = "sh -c 'trap \"sleep 0.3; exit\" TERM; echo $$ > pids; : > ready; "
+                             "while :; do sleep 0.02; done'; : > continued",
+                   .options = {"--leftover=release"},
+                   .action = Action::terminate_both,
+                   .calls = "sendto,recvfrom,?poll,ppoll,waitid"});
+}
+
+TEST_CASE("the lock passes to the keeper without a gap, and is released after the survivor") {
+  // The survivor outlives the run by more than the TTL.
+  check_each_call({.script = "echo $$ > pids; until [ -s status ]; do sleep 0.05; done; sleep 3.5",
+                   .options = {"--ttl=3s", "--max-run=200ms", "-k", "0"},
+                   .action = Action::none,
+                   .status = 123,
+                   .history = "could not be killed",
+                   .calls = "clone,setsid,timerfd_create,connect,?dup2,dup3",
+                   .fault = "delay_enter=300ms",
+                   .is_unkillable = true});
 }
 
 TEST_CASE("a runner does not stay suspended after COMMAND has been continued") {

@@ -67,31 +67,24 @@ struct StuckJob {
     CHECK(is_uninterruptible(command));
     CHECK(contains(result.err, "pid " + std::to_string(command) + " (probe, uninterruptible)"));
     CHECK(contains(result.err, "could not kill"));
-    CHECK(contains(result.err, phrase::kNotReleased));
     const ProcessResult history = redlock(server, {"--history", "job"}).run();
     CHECK_MESSAGE(contains(history.out, "some processes could not be killed"), history.out);
     CHECK(!is_running(unblocked_child(command)));
   }
 };
 
-TEST_CASE("after --max-run, TERM ends the wait for a blocked process, and the lock expires") {
+TEST_CASE("after --max-run, the run exits and the lock stays until the blocked process has ended") {
   SKIP_UNLESS(can_mount_image());
   StuckJob job;
-  Run run = job.start({"--ttl", "6s", "--max-run", "3s", "-k", "0"});
+  Run run = job.start({"--ttl", "3s", "--max-run", "3s", "-k", "0"});
   const pid_t command = job.blocked_command();
-  run.run_until([&run] { return contains(run.err(), phrase::kHoldingUntilExit); });
-  run.signal(SIGTERM);
   job.check_stuck(run.wait(), command);
 
-  // The lock is neither renewed nor released.
-  const long long left = job.server.pttl(kJobKey);
-  CHECK(left > 0);
-  Run contender = redlock(job.server, {"-w", "30s", "job", "true"}).start();
-  CHECK(wait_until([&] { return !job.server.exists(kJobKey) || contender.ended(); }));
-  CHECK(is_uninterruptible(command));
-  CHECK_EXIT(contender.wait(), exit_with(0));
+  Run contender = redlock(job.server, {"-w", "1m", "job", "true"}).start();
+  CHECK(holds_for(milliseconds(4'000), [&contender] { return !contender.ended(); }));
   job.disk.thaw();
-  CHECK(wait_until([command] { return !is_running(command); }));
+  CHECK_EXIT(contender.wait(), exit_with(0));
+  CHECK(!is_running(command));
 }
 
 TEST_CASE("after a lost lease or a killed guard, only the unkillable process survives (123)") {
@@ -108,6 +101,7 @@ TEST_CASE("after a lost lease or a killed guard, only the unkillable process sur
       job.server.command({"DEL", kJobKey});
     }
     job.check_stuck(run.wait(), command);
+    CHECK(contains(run.err(), phrase::kNotReleased));
     job.disk.thaw();
   }
 }

@@ -97,6 +97,53 @@ TEST_CASE("Ctrl-C fails an attempt, and says so on the terminal") {
   CHECK(job.runs_again());
 }
 
+TEST_CASE("a hangup fails an attempt, even if the job ignores it and finishes within 10s") {
+  for (const std::string handler : {"rm -f tmp; exit 0", ""}) {
+    CAPTURE(handler);
+    const StoppedJob job;
+    job.dir.write("job",
+                  "trap '" + handler +
+                      "' HUP INT TERM; touch in\nuntil [ -e go ]; do sleep 0.05 || :; done\n");
+    ShellSession shell(lock_prefix(job.server, {"--once-for", "1"}));
+    shell.enter("cd " + job.dir.path() + "; $L sh job 2> log");
+    shell.wait_for([&job] { return exists(job.dir.file("in")); });
+    const pid_t runner = shell.processes("redlock-run").at(0);
+
+    shell.terminal().hang_up();
+    shell.process().wait();
+    if (handler.empty()) touch(job.dir.file("go"));
+    REQUIRE(wait_until([runner] { return !is_running(runner); }));
+    CHECK(contains(read_file(job.dir.file("log")),
+                   "COMMAND exited with status 0 after SIGHUP; the attempt counts as failed"));
+    CHECK(job.runs_again());
+  }
+}
+
+TEST_CASE("under nohup, a job that finishes after a hangup is a success") {
+  const StoppedJob job;
+  job.dir.write("job", "touch in; until [ -e go ]; do sleep 0.05; done\n");
+  ShellSession shell(lock_prefix(job.server, {"--once-for", "1"}));
+  shell.enter("cd " + job.dir.path() + "; nohup $L sh job");
+  shell.wait_for([&job] { return exists(job.dir.file("in")); });
+  const pid_t runner = shell.processes("redlock-run").at(0);
+
+  shell.terminal().hang_up();
+  shell.process().wait();
+  touch(job.dir.file("go"));
+  REQUIRE(wait_until([runner] { return !is_running(runner); }));
+  CHECK_FALSE(job.runs_again());
+}
+
+TEST_CASE("on a terminal that still exists, status 0 after HUP is a success") {
+  const StoppedJob job;
+  ShellSession shell(lock_prefix(job.server, {"--once-for", "1"}));
+  shell.enter("$L sh -c 'trap \"exit 0\" HUP; echo on$((1))ce; while :; do sleep 0.05; done'");
+  shell.expect_output("on1ce");
+  ::kill(shell.processes("redlock-run").at(0), SIGHUP);
+  shell.expect_prompt(0);
+  CHECK_FALSE(job.runs_again());
+}
+
 TEST_CASE("the terminal is restored after a stopped attempt") {
   const StoppedJob job;
   ShellSession shell(lock_prefix(job.server, {"--once-for", "1"}), ShellSession::dash());
@@ -185,6 +232,13 @@ TEST_CASE("a signal is the job's own only if its sender is COMMAND, or still run
     CHECK(contains(run.err(), "the attempt counts as failed") == !is_own);
     CHECK(job.runs_again() == !is_own);
   }
+}
+
+TEST_CASE("with --pgrp own, kill 0 from a subshell does not reach the runner") {
+  const StoppedJob job;
+  ShellSession shell(lock_prefix(job.server, {"--pgrp", "own", "--once-for", "1"}));
+  shell.run_line("$L sh -c 'trap \"\" TERM; (kill 0); true'");
+  CHECK_FALSE(job.runs_again());
 }
 
 TEST_CASE("TERM for a shared process group is a stop, even if its sender has exited") {

@@ -58,11 +58,11 @@ TEST_CASE("a kill lead time advances SIGKILL and extends the kill timeout") {
   CHECK(f.step(kLater.kill - ms(700), GuardTick{kLater}) == Effects{E::kill_tree});
   TimePoint now = kLater.kill;
   Effects last;
-  while (f.state() != StopSequence::State::over) {
+  while (f.state() == StopSequence::State::killing) {
     now = f.wakeup(kLater);
     last = f.step(now, GuardTick{kLater});
   }
-  CHECK(last == Effects{E::report_unkillable});
+  CHECK(last == Effects{E::report_survivors});
   CHECK(now == kLater.kill - ms(700) + ms(2000) + ms(1400));
 }
 
@@ -169,8 +169,8 @@ TEST_CASE("processes that survive SIGKILL are reported after the kill timeout") 
   static_cast<void>(f.step(kLater.kill, GuardTick{kLater}));
   const TimePoint limit = kLater.kill + ms(2000);
   CHECK(f.step(limit - ms(1), GuardTick{kLater}) == Effects{E::kill_tree});
-  CHECK(f.step(limit, GuardTick{kLater}) == Effects{E::report_unkillable});
-  CHECK(f.state() == StopSequence::State::over);
+  CHECK(f.step(limit, GuardTick{kLater}) == Effects{E::report_survivors});
+  CHECK(f.state() == StopSequence::State::watching);
 }
 
 /// COMMAND has exited, but another process of the job remains.
@@ -188,14 +188,14 @@ TEST_CASE("waiting for leftovers is reported once, after one second") {
 TEST_CASE("Leftover::kill sends the stop signal, then repeats SIGKILL after the grace period") {
   StopSequence f(ms(500), ms(2000), Leftover::kill);
   CHECK(f.step(kT0, kLeftovers).empty());
-  CHECK(f.step(kT0 + ms(10), kLeftovers) == Effects{E::report_leftovers, E::signal_session});
+  CHECK(f.step(kT0 + ms(10), kLeftovers) == Effects{E::report_leftovers, E::signal_leftovers});
   CHECK(f.wakeup(kLater) == kT0 + ms(510));
   CHECK(f.step(kT0 + ms(509), GuardTick{kLater}).empty());
-  CHECK(f.step(kT0 + ms(510), GuardTick{kLater}) == Effects{E::kill_session});
+  CHECK(f.step(kT0 + ms(510), GuardTick{kLater}) == Effects{E::kill_leftovers});
   CHECK(f.step(kT0 + ms(510), kLeftovers).empty());
   CHECK(f.wakeup(kLater) > kT0 + ms(510));
-  CHECK(f.step(f.wakeup(kLater), GuardTick{kLater}) == Effects{E::kill_session});
-  CHECK(f.ends_session_only());
+  CHECK(f.step(f.wakeup(kLater), GuardTick{kLater}) == Effects{E::kill_leftovers});
+  CHECK(f.spares_daemons());
   // Daemons may keep running.
   CHECK(f.step(kT0 + ms(520), TreeStatus{true, true, false}) == Effects{E::finish});
 }
@@ -204,7 +204,7 @@ TEST_CASE("EndLeftovers terminates leftovers that are being waited for") {
   StopSequence f = schedule();
   CHECK(f.step(kT0, EndLeftovers{}).empty());  // COMMAND runs
   static_cast<void>(f.step(kT0, kLeftovers));
-  CHECK(f.step(kT0 + ms(5), EndLeftovers{}) == Effects{E::signal_session});
+  CHECK(f.step(kT0 + ms(5), EndLeftovers{}) == Effects{E::signal_leftovers});
   CHECK(f.step(kT0 + ms(6), EndLeftovers{}).empty());
   CHECK(f.state() == StopSequence::State::ending_leftovers);
   CHECK(f.step(kT0 + ms(7), TreeStatus{true, true, false}) == Effects{E::finish});
@@ -218,7 +218,7 @@ TEST_CASE("leftovers that exit in the grace period are not killed; zero grace sk
   StopSequence no_grace(Duration(), ms(2000), Leftover::kill);
   static_cast<void>(no_grace.step(kT0, kLeftovers));
   CHECK(no_grace.step(kT0 + ms(10), kLeftovers) == Effects{E::report_leftovers});
-  CHECK(no_grace.step(kT0 + ms(10), GuardTick{kLater}) == Effects{E::kill_session});
+  CHECK(no_grace.step(kT0 + ms(10), GuardTick{kLater}) == Effects{E::kill_leftovers});
 }
 
 TEST_CASE("leftovers that survive SIGKILL are reported after the kill timeout") {
@@ -226,8 +226,8 @@ TEST_CASE("leftovers that survive SIGKILL are reported after the kill timeout") 
   static_cast<void>(f.step(kT0, kLeftovers));
   static_cast<void>(f.step(kT0 + ms(10), kLeftovers));
   static_cast<void>(f.step(kT0 + ms(510), GuardTick{kLater}));
-  CHECK(f.step(kT0 + ms(2509), GuardTick{kLater}) == Effects{E::kill_session});
-  CHECK(f.step(kT0 + ms(2510), GuardTick{kLater}) == Effects{E::report_unkillable});
+  CHECK(f.step(kT0 + ms(2509), GuardTick{kLater}) == Effects{E::kill_leftovers});
+  CHECK(f.step(kT0 + ms(2510), GuardTick{kLater}) == Effects{E::report_survivors});
 }
 
 TEST_CASE("the whole tree is killed if the lease ends while leftovers are being stopped") {
@@ -246,46 +246,70 @@ TEST_CASE("Leftover::release does not wait for leftovers") {
   CHECK(f.step(kT0 + ms(10), kLeftovers) == Effects{E::report_leftovers, E::finish});
 }
 
-constexpr TreeStatus kOnlySteps{.main_ended = true, .session_empty = true, .has_steps = true};
-constexpr TreeStatus kOnlyDaemons{.main_ended = true, .session_empty = true};
+TEST_CASE("Leftover::release waits for the grace period if a signal has stopped the job") {
+  StopSequence f(ms(500), ms(2000), Leftover::release);
+  CHECK(f.step(kT0 - ms(1), JobStopped{.until = kT0 + ms(1)}).empty());
+  CHECK(f.wakeup(kLater) == kLater.stop);
+  CHECK(f.step(kT0, kLeftovers).empty());
+  CHECK(f.wakeup(kLater) == kT0 + ms(500));
+  CHECK(f.step(kT0 + ms(499), kLeftovers).empty());
 
-StopSequence watching_sequence(Leftover leftover = Leftover::wait) {
-  return StopSequence(ms(500), ms(2000), leftover, kT0 + ms(100), /*may_watch=*/true);
+  CHECK(StopSequence(f).step(kT0 + ms(499), TreeStatus{true, true, true}) == Effects{E::finish});
+  CHECK(f.step(kT0 + ms(500), kLeftovers) == Effects{E::report_leftovers, E::finish});
 }
 
-TEST_CASE("steps are watched only with Leftover::wait, and daemons never") {
-  StopSequence f = watching_sequence();
-  CHECK(f.step(kT0, kOnlySteps) == Effects{E::report_steps});
-  CHECK(f.wakeup(kLater).is_never());
-  CHECK(f.step(kT0, kOnlySteps).empty());
-  CHECK(f.step(kT0, kOnlyDaemons) == Effects{E::finish});
+TEST_CASE("a job that outlives a HUP is not stopped") {
+  StopSequence f(ms(500), ms(2000), Leftover::release);
+  CHECK(f.step(kT0 - ms(1), JobStopped{.until = kT0}).empty());
+  CHECK(f.is_stopped(kT0 - ms(1)));
+  CHECK(f.step(kT0, kLeftovers).empty());
+  CHECK(!f.is_stopped(kT0));
+  CHECK(f.step(kT0 + ms(10), kLeftovers) == Effects{E::report_leftovers, E::finish});
+}
 
-  CHECK(schedule().step(kT0, kOnlySteps) == Effects{E::finish});
-  for (const Leftover leftover : {Leftover::kill, Leftover::release})
-    CHECK(watching_sequence(leftover).step(kT0, kOnlySteps) == Effects{E::finish});
+constexpr TreeStatus kOnlyDaemons{.main_ended = true, .leftovers_ended = true};
+
+TEST_CASE("no process is left running before the runner has confirmed COMMAND's exit") {
+  for (const TreeStatus& confirmed : {kOnlyDaemons, kLeftovers}) {
+    TreeStatus unconfirmed = confirmed;
+    unconfirmed.awaits_runner = true;
+
+    StopSequence f(ms(500), ms(2000), Leftover::release);
+    CHECK(f.step(kT0, unconfirmed).empty());
+    CHECK(f.step(kT0 + ms(100), unconfirmed).empty());
+    static_cast<void>(f.step(kT0 + ms(100), confirmed));
+    CHECK(f.state() == StopSequence::State::over);
+  }
+  CHECK(schedule().step(kT0, TreeStatus{true, true, true, true}) == Effects{E::finish});
+}
+
+TEST_CASE("Leftover::kill does not wait for the runner, and signals what a late stop adds") {
+  StopSequence f(ms(500), ms(2000), Leftover::kill);
+  const TreeStatus unconfirmed{.main_ended = true, .awaits_runner = true};
+  CHECK(f.step(kT0, unconfirmed).empty());
+  CHECK(f.step(kT0 + ms(10), unconfirmed) == Effects{E::report_leftovers, E::signal_leftovers});
+  CHECK(f.step(kT0 + ms(20), JobStopped{}) == Effects{E::signal_leftovers});
 }
 
 TEST_CASE("survivors of SIGKILL are watched, unless they are daemons or the runner has died") {
   const auto state_after = [](const TreeStatus& status, bool has_runner) {
-    StopSequence f = watching_sequence();
+    StopSequence f(ms(500), ms(2000), Leftover::wait, kT0 + ms(100));
     static_cast<void>(f.step(kT0 + ms(100), GuardTick{kLater}));
     CHECK(f.step(kT0 + ms(600), GuardTick{kLater}) == Effects{E::kill_tree});
     CHECK(f.step(kT0 + ms(600), status).empty());
     if (!has_runner) CHECK(f.step(kT0 + ms(600), RunnerGone{}).empty());
-    CHECK(f.step(kT0 + ms(2600), GuardTick{kLater}) == Effects{E::report_unkillable});
+    CHECK(f.step(kT0 + ms(2600), GuardTick{kLater}) == Effects{E::report_survivors});
     return f.state();
   };
   CHECK(state_after(TreeStatus{}, true) == StopSequence::State::watching);
-  CHECK(state_after(kOnlySteps, true) == StopSequence::State::watching);
+  CHECK(state_after(kLeftovers, true) == StopSequence::State::watching);
   CHECK(state_after(kOnlyDaemons, true) == StopSequence::State::over);
   CHECK(state_after(TreeStatus{}, false) == StopSequence::State::over);
 }
 
 TEST_CASE("the stop schedule follows its transition table for every state and input") {
   const auto prepared = [](StopSequence::State state) {
-    const bool watches = state == StopSequence::State::watching;
-    StopSequence f(ms(500), ms(2000), watches ? Leftover::wait : Leftover::kill, TimePoint::never(),
-                   watches);
+    StopSequence f(ms(500), ms(2000), Leftover::kill);
     switch (state) {
       case StopSequence::State::guarding:
         break;
@@ -300,7 +324,8 @@ TEST_CASE("the stop schedule follows its transition table for every state and in
         static_cast<void>(f.step(kT0, GuardTick{{.stop = kT0, .kill = kT0}}));
         break;
       case StopSequence::State::watching:
-        static_cast<void>(f.step(kT0, kOnlySteps));
+        static_cast<void>(f.step(kT0 - ms(2000), GuardTick{{.stop = kT0, .kill = kT0 - ms(2000)}}));
+        static_cast<void>(f.step(kT0, GuardTick{kLater}));
         break;
       case StopSequence::State::over:
         static_cast<void>(f.step(kT0, TreeStatus{true, true, true}));

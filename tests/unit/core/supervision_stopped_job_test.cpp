@@ -1,7 +1,8 @@
-// The result of a job that a signal has stopped, and the wait for the work that it leaves.
+// The result of a job that a signal has stopped, its leftover processes, and its survivors.
 #include <doctest/doctest.h>
 
 #include <csignal>
+#include <utility>
 #include <vector>
 
 #include "support/supervision_driver.h"
@@ -12,9 +13,10 @@ namespace {
 using Inputs = std::vector<SupervisionInput>;
 
 const SignalArrived kTerm{.number = SIGTERM};
-const SignalArrived kHangup{.number = SIGHUP};
+const SignalArrived kHup{.number = SIGHUP};
+const SignalArrived kHangup{.number = SIGHUP, .terminal_is_lost = true};
 const CommandEnded kExit0;
-const ProcessesEnded kStepsRemain{.has_steps = true};
+const Survivors kWatched{.is_watched = true};
 
 /// Returns the effects of the last input.
 SupervisionEffects feed(Driver& d, const Inputs& inputs) {
@@ -52,6 +54,7 @@ TEST_CASE("status 0 after TERM, INT or QUIT counts as that signal, and starts no
       const Release release = release_in(d.step(ProcessesEnded{}));
       CHECK(release.end.value().verdict.ending == Ending::command_killed);
       CHECK(release.end.value().verdict.value == number);
+      CHECK(release.end.value().verdict.is_stopped_attempt);
       CHECK(release.keep_until <= d.now);
     }
   }
@@ -59,7 +62,7 @@ TEST_CASE("status 0 after TERM, INT or QUIT counts as that signal, and starts no
 
 TEST_CASE("other signals, and those of the job itself, do not fail an attempt") {
   for (const SignalArrived& signal :
-       {kHangup, {.number = SIGUSR1}, {.number = SIGTERM, .from_tree = true}})
+       {kHup, {.number = SIGUSR1}, {.number = SIGTERM, .from_tree = true}})
     CHECK(result_of_attempt({signal, kExit0}).is_success());
 }
 
@@ -83,81 +86,109 @@ TEST_CASE("a signal that is read after the end is a stop only if it was pending 
   }
 }
 
-TEST_CASE("steps are awaited only if a recent signal from outside has ended COMMAND") {
-  const auto is_awaited = [](const Inputs& signals, Duration delay, CommandStatus status) {
-    Driver d = running();
-    static_cast<void>(feed(d, signals));
+TEST_CASE("a hangup fails an attempt if COMMAND, or its last leftover process, ends within 10s") {
+  const auto fails = [](const Inputs& first, Duration delay, const Inputs& then) {
+    SupervisionConfig c = config();
+    c.fails_if_stopped = true;
+    Driver d = running(c);
+    static_cast<void>(d.step(Extended{kT0 + Duration::seconds(3600)}));
+    static_cast<void>(feed(d, first));
     d.now = d.now + delay;
-    static_cast<void>(feed(d, {CommandEnded{status}, kStepsRemain}));
-    return d.s.state() == State::watching;
+    const Verdict verdict = release_in(feed(d, then)).end.value().verdict;
+    CHECK(verdict.value == (verdict.is_stopped_attempt ? SIGHUP : 0));
+    return verdict.is_stopped_attempt;
   };
-  const CommandStatus terminated{.signalled = true, .value = SIGTERM};
+  const ProcessesEnded end;
 
-  CHECK(is_awaited({kTerm}, ms(0), terminated));
-  CHECK(is_awaited({kHangup}, ms(9'999), {.value = 1}));
-  CHECK(!is_awaited({kHangup}, ms(10'000), {.value = 1}));
-  CHECK(!is_awaited({}, ms(0), {}));
-  CHECK(!is_awaited({SignalArrived{.number = SIGTERM, .from_tree = true}}, ms(0), terminated));
-  for (const int crash : {SIGKILL, SIGSEGV})
-    CHECK(!is_awaited({kHangup}, ms(0), {.signalled = true, .value = crash}));
+  CHECK(fails({kHangup}, ms(9'999), {kExit0, end}));
+  CHECK(!fails({kHangup}, ms(10'000), {kExit0, end}));
+  CHECK(fails({SignalArrived{.number = SIGHUP, .from_kernel = true}}, ms(0), {kExit0, end}));
+  CHECK(fails({kHup, kHangup}, ms(0), {kExit0, end}));
+  CHECK(fails({kHangup, kExit0, kHangup}, ms(60'000), {kHup, end}));
+  CHECK(fails({kExit0, kHangup}, ms(9'999), {end}));
+  CHECK(!fails({kExit0, kHangup}, ms(10'000), {end}));
+
+  // A delayed runner uses the guard's times, also if further signals have followed the end.
+  const Inputs earlier{CommandEnded{{}, kT0 + ms(1)}, ProcessesEnded{.at = kT0 + ms(2)}};
+  CHECK(fails({kHangup}, ms(60'000), earlier));
+  CHECK(fails({kHangup}, ms(5), {kHangup, earlier[0], earlier[1]}));
+  CHECK(fails({kHangup}, ms(5), {kTerm, earlier[0], earlier[1]}));
+  CHECK(!fails({}, ms(5), {kHangup, earlier[0], earlier[1]}));
 }
 
-TEST_CASE("a TERM during the wait for leftover processes also cancels the wait for steps") {
-  Driver d = running();
-  CHECK(effect_names(feed(d, {kHangup, kExit0, kTerm, kStepsRemain})) == "release");
-}
-
-TEST_CASE("the wait for steps sends no signal, whatever ends it") {
-  const std::pair<SupervisionInput, Ending> rows[] = {{kTerm, Ending::command_killed},
-                                                      {Lost{Loss::gone}, Ending::lost},
-                                                      {Lost{Loss::expired}, Ending::lost},
-                                                      {GuardDied{}, Ending::lost}};
-  for (const auto& [input, ending] : rows) {
-    Driver d = in_state(State::watching);
-    CHECK(feed(d, {kHangup}).empty());
-    CHECK(feed(d, {SignalArrived{.number = SIGUSR1}}).empty());
-
-    const SupervisionEffects effects = d.step(input);
-    CHECK(effect_names(effects) == "remains release");
-    CHECK(release_in(effects).end.value().verdict.ending == ending);
+TEST_CASE("the guard learns of a stop before the signal is forwarded") {
+  const std::pair<SignalArrived, TimePoint> rows[] = {{kTerm, TimePoint::never()},
+                                                      {kHup, kT0 + ms(10'000)}};
+  for (const auto& [signal, until] : rows) {
+    for (const Inputs& inputs : {Inputs{signal}, {kExit0, signal}}) {
+      Driver d = running();
+      const SupervisionEffects effects = feed(d, inputs);
+      REQUIRE(effect_names(effects) == "record forward");
+      CHECK(find<JobStopped>(effects)->until == until);
+    }
   }
 }
 
-TEST_CASE("--max-run ends the wait for steps") {
-  SupervisionConfig c = config();
-  c.max_run = ms(1000);
-  Driver d = running(c);
-  CHECK(effect_names(feed(d, {kHangup, kExit0, kStepsRemain})) == "remains");
-  CHECK(d.s.wakeup() == kT0 + ms(1000));
-  CHECK(release_in(d.after(ms(1000))).end.value().verdict.ending == Ending::max_run);
+TEST_CASE("only a further TERM, INT or QUIT goes to leftover processes in other sessions") {
+  const std::pair<Inputs, Recipient> rows[] = {{{kExit0, kTerm}, Recipient::session},
+                                               {{kTerm, kTerm}, Recipient::session},
+                                               {{kTerm, kExit0, kTerm}, Recipient::leftovers},
+                                               {{kHup, kExit0, kTerm}, Recipient::leftovers},
+                                               {{kHup, kExit0, kHup}, Recipient::session}};
+  for (const auto& [inputs, recipient] : rows) {
+    Driver d = running();
+    const SupervisionEffects effects = feed(d, inputs);
+    REQUIRE(find<Forward>(effects) != nullptr);
+    CHECK(find<Forward>(effects)->to == recipient);
+  }
 }
 
-TEST_CASE("after --max-run, the lease is kept for survivors, and released once they have exited") {
+TEST_CASE("with --leftover release, the processes of a stopped job get no further signal") {
+  SupervisionConfig c = config();
+  c.leftover = Leftover::release;
+  c.shares_terminal = true;
+  const SignalArrived typed{.number = SIGINT, .from_kernel = true, .delivered_to_command = true};
+  for (const SignalArrived& signal : {kTerm, kHangup, typed}) {
+    Driver d = running(c);
+    CHECK(effect_names(feed(d, {signal, kExit0, signal})) == "record");
+  }
+}
+
+TEST_CASE("after --max-run, the run stores its result and the keeper holds the lock") {
   Driver d = running();
-  CHECK(effect_names(feed(d, {MaxRunReached{}, Unkillable{.is_watched = true}})) == "remains");
+  d.now = kT0 + ms(700);
+  CHECK(effect_names(feed(d, {kTerm, MaxRunReached{}, kWatched})) == "keeper");
+
+  Driver keeper = d;
+  d.now = d.now + ms(5);
+  const Release first = release_in(d.step(KeeperStarted{}));
+  CHECK(first.end.value().verdict.ending == Ending::survivors);
+  CHECK(first.keep_until.is_never());
 
   // The guard is not overdue, although SIGKILL was due long ago.
-  static_cast<void>(d.step(Extended{kT0 + Duration::seconds(3600)}));
-  CHECK(d.after(Duration::seconds(60)).empty());
-  CHECK(d.after(Duration::seconds(60)).empty());
+  static_cast<void>(keeper.step(Extended{kT0 + Duration::seconds(3600)}));
+  CHECK(keeper.after(Duration::seconds(60)).empty());
+  CHECK(keeper.after(Duration::seconds(60)).empty());
+  for (const int number : {SIGTERM, SIGINT, SIGHUP, SIGTSTP, SIGUSR1})
+    CHECK(keeper.step(SignalArrived{.number = number}).empty());
 
-  const Release release = release_in(feed(d, {kExit0, ProcessesEnded{}}));
-  CHECK(release.end.value().verdict.ending == Ending::survivors);
-  CHECK(release.keep_until <= d.now);
+  const Release last = release_in(feed(keeper, {kExit0, ProcessesEnded{}}));
+  CHECK(last.end.value().verdict.ending == Ending::survivors);
+  CHECK(last.end.value().took == first.end.value().took);
+  CHECK(last.keep_until <= keeper.now);
 }
 
-TEST_CASE("in all other cases, the lock of survivors is left to expire") {
-  const Unkillable watched{.is_watched = true};
-  for (const Inputs& inputs : {Inputs{watched},
-                               {MaxRunReached{}, Unkillable{}},
-                               {kTerm, MaxRunReached{}, watched},
-                               {MaxRunReached{}, StopDeadlineReached{}, watched},
-                               {MaxRunReached{}, watched, kTerm},
-                               {MaxRunReached{}, watched, Lost{Loss::gone}}}) {
+TEST_CASE("in all other cases, the lock of survivors is left to expire, and nothing is signalled") {
+  for (const Inputs& inputs : {Inputs{kWatched},
+                               {MaxRunReached{}, Survivors{}},
+                               {MaxRunReached{}, StopDeadlineReached{}, kWatched},
+                               {MaxRunReached{}, kWatched, GuardDied{}},
+                               {MaxRunReached{}, kWatched, Lost{Loss::gone}}}) {
     Driver d = running();
-    const Release release = release_in(feed(d, inputs));
-    CHECK(release.end.value().verdict.ending == Ending::survivors);
-    CHECK(release.keep_until.is_never());
+    const SupervisionEffects effects = feed(d, inputs);
+    CHECK(effect_names(effects) == "leave release");
+    CHECK(release_in(effects).end.value().verdict.ending == Ending::survivors);
+    CHECK(release_in(effects).keep_until.is_never());
   }
 }
 

@@ -57,12 +57,12 @@ TEST_CASE("supervision follows its transition table for every state and input") 
        StopDeadlineReached{},
        {{kW, ""}, {kS, ""}, {kS, ""}, {kK, ""}, {kL, ""}, {kD, ""}}},
       {"max run", MaxRunReached{}, {{kW, ""}, {kS, ""}, {kS, ""}, {kK, ""}, {kL, ""}, {kD, ""}}},
-      {"unkillable",
-       Unkillable{},
+      {"survivors",
+       Survivors{},
        {{kW, ""},
-        {kL, "remains release"},
-        {kL, "remains release"},
-        {kL, "remains release"},
+        {kL, "leave release"},
+        {kL, "leave release"},
+        {kL, "leave release"},
         {kL, ""},
         {kD, ""}}},
       {"guard died",
@@ -78,7 +78,7 @@ TEST_CASE("supervision follows its transition table for every state and input") 
       {"suspended", Suspended{}, {{kW, "retry"}, {kR, ""}, {kS, ""}, {kK, ""}, {kL, ""}, {kD, ""}}},
       {"TERM",
        term,
-       {{kL, "release"}, {kR, "adopt forward"}, {kS, ""}, {kK, ""}, {kL, ""}, {kD, ""}}},
+       {{kL, "release"}, {kR, "record forward"}, {kS, ""}, {kK, ""}, {kL, ""}, {kD, ""}}},
       {"tick", Tick{}, {{kW, ""}, {kR, ""}, {kS, ""}, {kK, ""}, {kL, ""}, {kD, ""}}},
   };
   const State states[] = {kW, kR, kS, kK, kL, kD};
@@ -143,7 +143,7 @@ TEST_CASE("a loss before the job ends takes precedence over success and --max-ru
   SUBCASE("a survivor takes precedence over the loss, and the key is kept") {
     Driver d = running();
     static_cast<void>(d.step(Lost{Loss::gone}));
-    const auto effects = d.step(Unkillable{});
+    const auto effects = d.step(Survivors{});
     CHECK(find<Release>(effects)->keep_until.is_never());
     CHECK(find<Finish>(d.step(Released{}))->verdict.ending == Ending::survivors);
   }
@@ -210,13 +210,13 @@ TEST_CASE("signal forwarding depends on the sender and on whether the terminal i
     bool delivered = false;  ///< the kernel also delivered it to COMMAND
   };
   const Case cases[] = {
-      {SIGINT, true, false, true, "adopt", Recipient::session, true},
-      {SIGINT, true, false, true, "adopt forward",
+      {SIGINT, true, false, true, "record", Recipient::session, true},
+      {SIGINT, true, false, true, "record forward",
        Recipient::session},  // COMMAND has its own process group, or has not started
-      {SIGINT, true, false, false, "adopt forward", Recipient::session},
-      {SIGINT, false, false, true, "adopt forward", Recipient::session},
-      {SIGQUIT, false, false, false, "adopt forward", Recipient::session},
-      {SIGTERM, false, false, true, "adopt forward", Recipient::session},
+      {SIGINT, true, false, false, "record forward", Recipient::session},
+      {SIGINT, false, false, true, "record forward", Recipient::session},
+      {SIGQUIT, false, false, false, "record forward", Recipient::session},
+      {SIGTERM, false, false, true, "record forward", Recipient::session},
       {SIGTERM, false, true, true, "", Recipient::session},  // COMMAND's own kill $PPID
       {SIGHUP, false, false, false, "record forward", Recipient::main},
       {SIGHUP, true, false, true, "record", Recipient::main, true},
@@ -255,7 +255,7 @@ TEST_CASE("signal forwarding depends on the sender and on whether the terminal i
 TEST_CASE("a repeated TERM does not escalate to KILL, but an explicit --kill-after does") {
   Driver d = running();
   for (int i = 0; i < 5; ++i)
-    CHECK(effect_names(d.step(SignalArrived{.number = SIGTERM})) == "adopt forward");
+    CHECK(effect_names(d.step(SignalArrived{.number = SIGTERM})) == "record forward");
   SupervisionConfig c = config();
   c.kill_after_signal = true;
   Driver with = running(c);
@@ -307,13 +307,13 @@ TEST_CASE("terminal signals interrupt or suspend the wait for leftovers") {
   const auto key = [&d](int number) {
     return effect_names(d.step(SignalArrived{.number = number, .from_kernel = true}));
   };
-  CHECK(key(SIGINT) == "end_leftovers");
-  CHECK(key(SIGQUIT) == "end_leftovers");
+  CHECK(key(SIGINT) == "record end_leftovers");
+  CHECK(key(SIGQUIT) == "record end_leftovers");
   CHECK(key(SIGWINCH).empty());
   CHECK(key(SIGTSTP) == "renew");
   CHECK(effect_names(d.step(Extended{kValid + ms(500)})) == "publish suspend");
   // A signal that is not from the terminal is only forwarded.
-  CHECK(effect_names(d.step(SignalArrived{.number = SIGINT})) == "forward");
+  CHECK(effect_names(d.step(SignalArrived{.number = SIGINT})) == "record forward");
 }
 
 TEST_CASE("a hangup delivered only to the runner is also forwarded to leftovers") {
@@ -360,7 +360,7 @@ TEST_CASE("a hangup between spawn and a declined exec ends the run") {
 TEST_CASE("a termination signal between spawn and a declined exec ends the run") {
   Driver d;
   static_cast<void>(d.step(granted()));
-  CHECK(effect_names(d.step(SignalArrived{.number = SIGTERM})) == "adopt forward");
+  CHECK(effect_names(d.step(SignalArrived{.number = SIGTERM})) == "record forward");
   CHECK(effect_names(d.step(StartDeclined{})) == "release");
   const auto effects = d.step(Released{});
   CHECK(find<Finish>(effects)->verdict.ending == Ending::interrupted);
@@ -436,7 +436,7 @@ TEST_CASE("for a stop requested before exec, the guard's timeout counts from COM
   c.kill_after_signal = true;
   Driver d(c);
   static_cast<void>(d.step(granted()));
-  CHECK(effect_names(d.step(SignalArrived{.number = SIGTERM})) == "adopt stop forward");
+  CHECK(effect_names(d.step(SignalArrived{.number = SIGTERM})) == "record stop forward");
   // The exec took longer than the grace period.
   static_cast<void>(d.after(c.timing.kill_after + c.timing.kill_margin + Duration::seconds(4)));
   CHECK(effect_names(d.step(Started{})).empty());

@@ -40,16 +40,17 @@ struct SharedState {
 struct Listener {
   void operator()(const Event& event) {
     using enum Event::Type;
-    const std::string number = std::to_string(event.number);
-    if (event.type == exited) events += "exit " + number + ";";
-    if (event.type == killed || event.type == dumped_core) events += "signal " + number + ";";
+    const std::string signal = std::to_string(event.signal) + ";";
+    if (event.type == exited)
+      events +=
+          event.signal != 0 ? "signal " + signal : "exit " + std::to_string(event.status) + ";";
     if (event.type == leftovers) events += "left;";
     if (event.type == stop_changed)
-      events += event.number != 0 ? "stopped " + number + ";" : "continued;";
+      events += event.signal != 0 ? "stopped " + signal : "continued;";
     if (event.type == stop_deadline) events += "stop_deadline;";
-    if (event.type == unkillable) events += "unkillable;";
+    if (event.type == survivors) events += "survivors;";
     if (event.type == finished) events += "over;";
-    if (event.type == leftovers || event.type == unkillable) reported = event.pids;
+    if (event.type == leftovers || event.type == survivors) reported = event.pids;
   }
 
   std::string events;
@@ -189,7 +190,7 @@ TEST_CASE("--leftover kill signals and then kills leftovers, but not daemons") {
       },
       [](Enforcer& enforcer, Listener& listener, TimePoint) {
         EXPECT_IN_CHILD(wait_until([&] {
-          enforcer.on_children(os::boot_now());
+          enforcer.finish_if_ended(os::boot_now());
           enforcer.tick(os::boot_now(), kNoDeadlines);
           return enforcer.finished();
         }));
@@ -210,7 +211,7 @@ TEST_CASE("--leftover release reports leftovers and leaves them running") {
       },
       [](Enforcer& enforcer, Listener& listener, TimePoint) {
         EXPECT_IN_CHILD(wait_until([&] {
-          enforcer.on_children(os::boot_now());
+          enforcer.finish_if_ended(os::boot_now());
           return enforcer.finished();
         }));
         EXPECT_IN_CHILD(listener.events == "exit 0;left;over;");
@@ -231,12 +232,43 @@ TEST_CASE("a daemon that left the session is not waited for after a normal exit"
       [](Enforcer& enforcer, Listener& listener, TimePoint now) {
         EXPECT_IN_CHILD(wait_until([&] {
           enforcer.on_children(now);
-          return enforcer.finished();
+          return !listener.events.empty();
         }));
+        EXPECT_IN_CHILD(!enforcer.finished());
+        enforcer.finish_if_ended(now);  // the runner confirms the exit
         EXPECT_IN_CHILD(listener.events == "exit 0;over;");
         EXPECT_IN_CHILD(test::is_running(shared_state->pids[0]));
         ::kill(shared_state->pids[0], SIGKILL);
       });
+}
+
+TEST_CASE("a child in another session is a leftover process only if COMMAND ends after a stop") {
+  for (const bool ends_in_time : {true, false}) {
+    CAPTURE(ends_in_time);
+    enforce(
+        [] {
+          fork_and_run([] {
+            ::setsid();
+            sleep_forever(0);
+          });
+          test::wait_or_exit([] { return shared_state->go.load(); });
+        },
+        [ends_in_time](Enforcer& enforcer, Listener& listener, TimePoint now) {
+          await({0});
+          enforcer.on_job_stopped(now, {.until = now + kGrace});
+          if (!ends_in_time) now = now + kGrace;
+          enforcer.tick(now, kNoDeadlines);
+
+          shared_state->go = true;
+          EXPECT_IN_CHILD(wait_until([&] {
+            enforcer.finish_if_ended(now);
+            return !listener.events.empty();
+          }));
+          enforcer.tick(now + kGrace * 2, kNoDeadlines);
+          EXPECT_IN_CHILD(listener.events == (ends_in_time ? "exit 0;left;" : "exit 0;over;"));
+          ::kill(shared_state->pids[0], SIGKILL);
+        });
+  }
 }
 
 TEST_CASE("leftovers are polled with exponential backoff up to 500 ms") {
@@ -380,7 +412,7 @@ TEST_CASE("a stop signals the whole tree and continues a stopped job") {
       });
 }
 
-TEST_CASE("unkillable processes are reported after the kill timeout") {
+TEST_CASE("survivors are reported after the kill timeout") {
   SKIP_UNLESS(test::is_root());
   enforce(
       [] {
@@ -393,10 +425,9 @@ TEST_CASE("unkillable processes are reported after the kill timeout") {
         const core::Deadlines expired{.stop = now, .kill = now};
         enforcer.tick(now, expired);
         enforcer.tick(now + kUnkillableTimeout - Duration::nanoseconds(1), expired);
-        EXPECT_IN_CHILD(!enforcer.finished());
+        EXPECT_IN_CHILD(listener.events == "stop_deadline;");
         enforcer.tick(now + kUnkillableTimeout, expired);
-        EXPECT_IN_CHILD(enforcer.finished());
-        EXPECT_IN_CHILD(listener.events == "stop_deadline;unkillable;");
+        EXPECT_IN_CHILD(listener.events == "stop_deadline;survivors;");
         EXPECT_IN_CHILD(listener.reported == Event::Pids{shared_state->pids[0]});
         shared_state->go = true;
       });

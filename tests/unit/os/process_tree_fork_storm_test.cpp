@@ -78,7 +78,7 @@ TEST_CASE("a live process listed after thousands of zombies is counted") {
     EXPECT_IN_CHILD(is_adopted(state->pids[0]));
     for (int i = 0; i < 20; ++i) {
       const TreeStatus status = tree.tree_status();
-      EXPECT_IN_CHILD(status.main_ended && !status.session_empty && !status.tree_empty);
+      EXPECT_IN_CHILD(status.main_ended && !status.leftovers_ended && !status.tree_empty);
     }
     EXPECT_IN_CHILD(kill_until_empty(tree));
   });
@@ -100,7 +100,7 @@ TEST_CASE("1500 daemons do not count as part of the job") {
     ProcessTree tree({.main = main});
     EXPECT_IN_CHILD(wait_for_status(tree, [](const auto& c) { return c.main_ended; }));
     const TreeStatus status = tree.tree_status();
-    EXPECT_IN_CHILD(status.session_empty && !status.tree_empty);
+    EXPECT_IN_CHILD(status.leftovers_ended && !status.tree_empty);
     EXPECT_IN_CHILD(kill_until_empty(tree));
   });
 }

@@ -158,7 +158,7 @@ TEST_CASE("neither job nor tree is empty while the main process runs") {
     // Polling also reaps the other child.
     EXPECT_IN_CHILD(wait_until([&] {
       const TreeStatus status = tree.tree_status();
-      EXPECT_IN_CHILD(!status.main_ended && !status.session_empty && !status.tree_empty);
+      EXPECT_IN_CHILD(!status.main_ended && !status.leftovers_ended && !status.tree_empty);
       return is_gone(other);
     }));
     EXPECT_IN_CHILD(!tree.command().exit());
@@ -183,7 +183,7 @@ TEST_CASE("the main process is not reaped while other descendants are alive") {
     for (int i = 0; i < 10; ++i) {
       const TreeStatus status = tree.tree_status();
       // A process in a session of its own has left the job, not the tree.
-      EXPECT_IN_CHILD(status.main_ended && status.session_empty && !status.tree_empty);
+      EXPECT_IN_CHILD(status.main_ended && status.leftovers_ended && !status.tree_empty);
     }
     const auto stat = test::process_stat(main);
     EXPECT_IN_CHILD(stat && stat->state == 'Z');
@@ -211,17 +211,17 @@ TEST_CASE("the job is not empty while a child or grandchild of the main process 
     EXPECT_IN_CHILD(wait_for_status(tree, main_over));
     // The child has been reparented to this process; the grandchild has not.
     const TreeStatus both = tree.tree_status();
-    EXPECT_IN_CHILD(!both.session_empty && !both.tree_empty);
+    EXPECT_IN_CHILD(!both.leftovers_ended && !both.tree_empty);
     ::kill(state->pids[1], SIGKILL);
     EXPECT_IN_CHILD(wait_until([&] {
       const TreeStatus adopted = tree.tree_status();
-      EXPECT_IN_CHILD(!adopted.session_empty && !adopted.tree_empty);
+      EXPECT_IN_CHILD(!adopted.leftovers_ended && !adopted.tree_empty);
       return is_gone(state->pids[1]);
     }));
     ::kill(state->pids[0], SIGKILL);
     EXPECT_IN_CHILD(wait_for_status(tree, [](const auto& c) { return c.tree_empty; }));
     const TreeStatus none = tree.tree_status();
-    EXPECT_IN_CHILD(none.main_ended && none.session_empty && none.tree_empty);
+    EXPECT_IN_CHILD(none.main_ended && none.leftovers_ended && none.tree_empty);
   });
 }
 
@@ -242,9 +242,9 @@ TEST_CASE("a session created by the main process belongs to the job") {
     ProcessTree tree({.main = main});
     state->go = true;
     EXPECT_IN_CHILD(wait_for_status(tree, [](const auto& c) { return c.main_ended; }));
-    EXPECT_IN_CHILD(!tree.tree_status().session_empty);
+    EXPECT_IN_CHILD(!tree.tree_status().leftovers_ended);
     TreeSignaler(tree).signal(SIGKILL, Scope::session);
-    EXPECT_IN_CHILD(wait_for_status(tree, [](const auto& c) { return c.session_empty; }));
+    EXPECT_IN_CHILD(wait_for_status(tree, [](const auto& c) { return c.leftovers_ended; }));
     EXPECT_IN_CHILD(is_gone(state->pids[0]));
     EXPECT_IN_CHILD(!is_gone(state->pids[1]));
     EXPECT_IN_CHILD(kill_until_empty(tree));
@@ -270,7 +270,7 @@ TEST_CASE("signalling an empty tree does nothing") {
   in_child([] {
     ProcessTree tree({});
     EXPECT_IN_CHILD(tree.tree_status().tree_empty);
-    EXPECT_IN_CHILD(tree.tree_status().session_empty);
+    EXPECT_IN_CHILD(tree.tree_status().leftovers_ended);
     TreeSignaler(tree).signal(SIGKILL, Scope::session);
     TreeSignaler(tree).signal(SIGKILL, Scope::tree);
     EXPECT_IN_CHILD(TreeSignaler(tree).kill_all() == 0);
