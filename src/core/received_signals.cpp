@@ -3,6 +3,11 @@
 #include <algorithm>
 
 namespace redlock::core {
+namespace {
+
+constexpr Duration kHupWindow = Duration::seconds(10);
+
+}  // namespace
 
 bool requests_termination(int signal) {
   return signal == SIGTERM || signal == SIGINT || signal == SIGQUIT;
@@ -40,11 +45,13 @@ void ReceivedSignals::add_hup(TimePoint now, const SignalArrived& signal) {
 
   if (hups_until_ <= now)
     hups_ = {.signal = SIGHUP, .at = now, .follows_exit = has_exited_, .may_be_reload = true};
-  hups_until_ = now + kHupWindow;
+  hups_until_ = std::max(hups_until_, now + kHupWindow);
 
   // The kernel sends HUP only if the terminal or its shell is gone, but may do so before it takes
   // the terminal away.
-  if (signal.terminal_is_lost || signal.from_kernel) hups_.may_be_reload = false;
+  if (!signal.terminal_is_lost && !signal.from_kernel) return;
+  hups_.may_be_reload = false;
+  if (signal.is_caught && !has_exited_) hups_until_ = TimePoint::never();
 }
 
 void ReceivedSignals::on_exit(TimePoint at) {

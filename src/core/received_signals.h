@@ -1,7 +1,8 @@
 // The signals that a run has received from outside its tree, and whether they have stopped the job.
 //
-// A job is *stopped* by TERM, INT or QUIT. A HUP can also request a reload, so it stops the job
-// only if COMMAND, or its last leftover process, ends within kHupWindow.
+// A job is *stopped* by TERM, INT or QUIT. A job may also ignore HUP or reload, so HUP stops it
+// only if COMMAND, or its last leftover process, ends within 10 s. A hangup of the terminal has no
+// such limit if COMMAND catches it, because a shell runs its trap only after the current command.
 #pragma once
 
 #include <bitset>
@@ -12,8 +13,6 @@
 #include "base/time.h"
 
 namespace redlock::core {
-
-inline constexpr Duration kHupWindow = Duration::seconds(10);
 
 /// Whether the signal conventionally requests termination; COMMAND defines what the others mean.
 bool requests_termination(int signal);
@@ -28,6 +27,7 @@ struct SignalArrived {
   bool delivered_to_command = false;  ///< the kernel also delivered it to COMMAND
   bool from_tree = false;             ///< sent by COMMAND, or by a descendant that still exists
   bool terminal_is_lost = false;      ///< a HUP, and the run no longer has its terminal
+  bool is_caught = false;             ///< a HUP, and COMMAND has a handler for it
 };
 
 /// The signal that has stopped a job.
@@ -49,6 +49,8 @@ class ReceivedSignals {
   /// Empty until the job is stopped. The first cause counts, but one that may be a reload only if
   /// there is no other. Among TERM, INT and QUIT, `signal` is the last.
   const std::optional<StopCause>& stop() const;
+  /// The job is stopped if it ends before this time.
+  TimePoint stopped_until() const { return termination_ ? TimePoint::never() : hups_until_; }
   /// Whether TERM, INT or QUIT has arrived, whose sender usually waits for the run to exit.
   bool has_termination() const { return termination_.has_value(); }
   /// Whether a process has sent `signal` while COMMAND ran.

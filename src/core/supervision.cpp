@@ -450,12 +450,15 @@ void Supervision::forward_signal(const SignalArrived& signal) {
   // Do not echo a signal back to the process tree that sent it.
   if (signal.from_tree) return;
 
+  // The wait of --leftover release ends soon, and a second ^C or HUP must not end a server that is
+  // meant to remain.
   const bool was_stopped = signals_.stop().has_value();
+  const bool delays_release = status_ && was_stopped && config_.leftover == Leftover::release;
+  if (delays_release && may_stop_job(signal.number) && !in_main_grace_period()) return;
+
   signals_.add(now_, signal);
   // This precedes the signal, on which programs such as su(1) make orphans of their children.
-  if (may_stop_job(signal.number))
-    effects_.emplace_back(
-        JobStopped{signal.number == SIGHUP ? now_ + kHupWindow : TimePoint::never()});
+  if (may_stop_job(signal.number)) effects_.emplace_back(JobStopped{signals_.stopped_until()});
 
   if (status_) return forward_to_leftovers(signal, was_stopped);
   if (signal.delivered_to_command) return;
@@ -517,12 +520,10 @@ void Supervision::forward_to_leftovers(const SignalArrived& signal, bool was_sto
 
   if (terminates && in_main_grace_period()) {
     effects_.emplace_back(Forward{signal.number, Recipient::all});
-  } else if (from_terminal && signal.number == SIGTSTP) {
-    after_renewal(Pending::Action::suspend, signal.number);
-  } else if (was_stopped && config_.leftover == Leftover::release) {
-    // The wait ends soon, and a second ^C or HUP must not end a server that is meant to remain.
   } else if (terminates && (from_terminal || config_.kill_after_signal)) {
     effects_.emplace_back(EndLeftovers{});
+  } else if (from_terminal && signal.number == SIGTSTP) {
+    after_renewal(Pending::Action::suspend, signal.number);
   } else if (may_stop_job(signal.number)) {
     // The signal that stops a job stays in its session, because a parent such as su(1) passes it
     // on. So does HUP, which is what a process leaves the session to avoid.

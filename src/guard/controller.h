@@ -31,6 +31,8 @@ class Controller {
                           TimePoint latest_start);
 
   pid_t pid() const { return pid_; }
+  /// COMMAND's PID; 0 until its start is reported.
+  pid_t command() const { return command_; }
   /// Whether `process` is in the tree, or is COMMAND, which may have been reaped.
   bool is_in_tree(pid_t process) const;
   /// The runner's child processes that this object reaps.

@@ -131,6 +131,18 @@ void for_each_number_of(int base, const char* path, const Visit& visit) {
   }
 }
 
+std::optional<std::uint64_t> signal_set_of(pid_t pid, std::string_view label) {
+  std::array<char, 4096> buffer;
+  const std::string_view all = read_process_file(pid, "status", buffer);
+  const std::size_t start = all.find(label);
+  if (start == std::string_view::npos) return std::nullopt;
+
+  std::uint64_t bits = 0;
+  std::from_chars(all.data() + start + label.size(), all.data() + all.size(), bits, 16);
+  // In /proc, signal 1 is bit 0; in the result it is bit 1.
+  return bits << 1;
+}
+
 }  // namespace
 
 bool prepare_procfs() {
@@ -244,16 +256,11 @@ bool waits_for_child(pid_t pid) {
 }
 
 std::optional<std::uint64_t> pending_signals_of(pid_t pid) {
-  constexpr std::string_view kLabel = "\nShdPnd:\t";
-  std::array<char, 4096> buffer;
-  const std::string_view all = read_process_file(pid, "status", buffer);
-  const std::size_t label = all.find(kLabel);
-  if (label == std::string_view::npos) return std::nullopt;
+  return signal_set_of(pid, "\nShdPnd:\t");
+}
 
-  std::uint64_t bits = 0;
-  std::from_chars(all.data() + label + kLabel.size(), all.data() + all.size(), bits, 16);
-  // In /proc, signal 1 is bit 0; in the result it is bit 1.
-  return bits << 1;
+bool catches_signal(pid_t pid, int signal) {
+  return (signal_set_of(pid, "\nSigCgt:\t").value_or(0) >> signal & 1U) != 0;
 }
 
 std::array<char, 16> process_name(pid_t pid) {

@@ -125,6 +125,10 @@ bool waits_for_child(pid_t pid);
 /// unknown.
 std::optional<std::uint64_t> pending_signals_of(pid_t pid);
 
+/// Whether `pid` has a handler for `signal`, which must not be a real-time signal; false if
+/// unknown.
+bool catches_signal(pid_t pid, int signal);
+
 /// The process's name as a C string; empty if it is unknown.
 std::array<char, 16> process_name(pid_t pid);
 

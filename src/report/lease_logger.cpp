@@ -134,8 +134,9 @@ void LeaseLogger::on(const core::Finish&, TimePoint) {
 }
 
 void LeaseLogger::on_keeper(pid_t keeper, const std::vector<pid_t>& pids) {
-  log_survivors(pids,
-                fmt::format("pid {} holds the lock until they exit, or until --break", keeper));
+  const bool retakes = config_.lock.on_lost == config::OnLost::retake;
+  log_survivors(pids, fmt::format("pid {} holds the lock until they exit{}", keeper,
+                                  retakes ? "" : ", or until --break"));
 }
 
 void LeaseLogger::on_survivors_left(const std::vector<pid_t>& pids) {

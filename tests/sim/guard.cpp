@@ -100,10 +100,8 @@ void Guard::end_job(std::uint64_t job, core::CommandStatus status) {
 
 void Guard::end_on_signal(int signal, bool is_hangup) {
   if (!spec_.exits_on_signal) return;
-  // A program that exits after any other HUP, or much later, decides itself whether that is a
-  // success.
-  const bool is_stop = signal != SIGHUP || (is_hangup && spec_.exit_delay < Duration::seconds(5));
-  const bool is_handled = spec_.handles_signals && is_stop;
+  // A program that exits after any other HUP decides itself whether that is a success.
+  const bool is_handled = spec_.handles_signals && (signal != SIGHUP || is_hangup);
 
   world_.schedule.in(spec_.exit_delay, [this, job = job_, signal, is_handled] {
     if (job == job_ && job_alive_) was_interrupted_ = true;

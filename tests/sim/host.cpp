@@ -372,7 +372,8 @@ void Host::signal_group(int number) {
 void Host::hang_up() {
   world_.record(index, "loses its terminal");
   if (run_) world_.checks.stops.on_hangup(*this);
-  post(core::SignalArrived{.number = SIGHUP, .terminal_is_lost = true});
+  post(core::SignalArrived{
+      .number = SIGHUP, .terminal_is_lost = true, .is_caught = command_.job.handles_signals});
   if (guard.job_alive()) guard.end_on_signal(SIGHUP, /*is_hangup=*/true);
 }
 

@@ -2,6 +2,7 @@
 #include <doctest/doctest.h>
 #include <signal.h>
 
+#include <array>
 #include <nlohmann/json.hpp>
 #include <string>
 #include <vector>
@@ -9,6 +10,7 @@
 #include "e2e/once_job.h"
 #include "support/process.h"
 #include "support/shell_session.h"
+#include "support/test_size.h"
 
 namespace redlock::test::stopped_attempts {
 namespace {
@@ -117,6 +119,27 @@ TEST_CASE("a hangup fails an attempt, even if the job ignores it and finishes wi
                    "COMMAND exited with status 0 after SIGHUP; the attempt counts as failed"));
     CHECK(job.runs_again());
   }
+}
+
+TEST_CASE("a hangup fails an attempt after more than 10s only if COMMAND traps it") {
+  SKIP_UNLESS(full_size());
+  // As under `ssh -t`, the run leads the session, so only the shell gets HUP. It runs its trap
+  // after the current command.
+  const std::string rest = "' HUP; touch $0/in; sleep 11; touch $0/done";
+  const StoppedJob trapping;
+  const StoppedJob ignoring;
+  std::array<Terminal, 2> terminals;
+  Run stopped = trapping.start(
+      trapping.launch(kOnce, "trap 'exit 0" + rest).on_terminal(terminals[0].path()));
+  Run finished =
+      ignoring.start(ignoring.launch(kOnce, "trap '" + rest).on_terminal(terminals[1].path()));
+  for (Terminal& terminal : terminals) terminal.hang_up();
+
+  CHECK_EXIT(stopped.wait(), killed_by(SIGHUP));
+  CHECK(!exists(trapping.dir.file("done")));
+  CHECK(trapping.runs_again());
+  CHECK_EXIT(finished.wait(), exit_with(0));
+  CHECK_FALSE(ignoring.runs_again());
 }
 
 TEST_CASE("under nohup, a job that finishes after a hangup is a success") {

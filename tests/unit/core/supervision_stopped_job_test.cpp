@@ -15,6 +15,7 @@ using Inputs = std::vector<SupervisionInput>;
 const SignalArrived kTerm{.number = SIGTERM};
 const SignalArrived kHup{.number = SIGHUP};
 const SignalArrived kHangup{.number = SIGHUP, .terminal_is_lost = true};
+const SignalArrived kCaughtHangup{.number = SIGHUP, .terminal_is_lost = true, .is_caught = true};
 const CommandEnded kExit0;
 const Survivors kWatched{.is_watched = true};
 
@@ -86,7 +87,7 @@ TEST_CASE("a signal that is read after the end is a stop only if it was pending 
   }
 }
 
-TEST_CASE("a hangup fails an attempt if COMMAND, or its last leftover process, ends within 10s") {
+TEST_CASE("a hangup fails an attempt if COMMAND catches it, or the job ends within 10s") {
   const auto fails = [](const Inputs& first, Duration delay, const Inputs& then) {
     SupervisionConfig c = config();
     c.fails_if_stopped = true;
@@ -103,6 +104,8 @@ TEST_CASE("a hangup fails an attempt if COMMAND, or its last leftover process, e
   CHECK(fails({kHangup}, ms(9'999), {kExit0, end}));
   CHECK(!fails({kHangup}, ms(10'000), {kExit0, end}));
   CHECK(fails({SignalArrived{.number = SIGHUP, .from_kernel = true}}, ms(0), {kExit0, end}));
+  CHECK(fails({kCaughtHangup, kHangup}, ms(60'000), {kExit0, end}));
+  CHECK(!fails({SignalArrived{.number = SIGHUP, .is_caught = true}}, ms(0), {kExit0, end}));
   CHECK(fails({kHup, kHangup}, ms(0), {kExit0, end}));
   CHECK(fails({kHangup, kExit0, kHangup}, ms(60'000), {kHup, end}));
   CHECK(fails({kExit0, kHangup}, ms(9'999), {end}));
@@ -150,7 +153,7 @@ TEST_CASE("with --leftover release, the processes of a stopped job get no furthe
   const SignalArrived typed{.number = SIGINT, .from_kernel = true, .delivered_to_command = true};
   for (const SignalArrived& signal : {kTerm, kHangup, typed}) {
     Driver d = running(c);
-    CHECK(effect_names(feed(d, {signal, kExit0, signal})) == "record");
+    CHECK(effect_names(feed(d, {signal, kExit0, signal})).empty());
   }
 }
 
