@@ -5,8 +5,10 @@
 #include <sys/resource.h>
 
 #include <algorithm>
+#include <optional>
 #include <string>
 
+#include "support/cgroups.h"
 #include "support/frozen_disk.h"
 #include "support/hung_mount.h"
 #include "support/job_log.h"
@@ -75,8 +77,14 @@ struct StuckJob {
 
 TEST_CASE("after --max-run, the run exits and the lock stays until the blocked process has ended") {
   SKIP_UNLESS(can_mount_image());
+  std::optional<TestCgroup> parent;
+  SUBCASE("by default") {}
+  SUBCASE("with --cgroup") {
+    parent.emplace(TestCgroup::unified());
+  }
   StuckJob job;
-  Run run = job.start({"--ttl", "3s", "--max-run", "3s", "-k", "0"});
+  Run run = job.start(
+      {"--ttl", "3s", "--max-run", "3s", "-k", "0", "--cgroup", parent ? parent->path() : "off"});
   const pid_t command = job.blocked_command();
   job.check_stuck(run.wait(), command);
 
@@ -85,6 +93,7 @@ TEST_CASE("after --max-run, the run exits and the lock stays until the blocked p
   job.disk.thaw();
   CHECK_EXIT(contender.wait(), exit_with(0));
   CHECK(!is_running(command));
+  if (parent) CHECK(wait_until([&parent] { return parent->run_cgroups().empty(); }));
 }
 
 TEST_CASE("after a lost lease or a killed guard, only the unkillable process survives (123)") {
