@@ -90,14 +90,18 @@ TEST_CASE("a password command may write to the terminal, and read its settings")
 
 TEST_CASE("after a prompt during a reconnection, the job keeps the last password and its input") {
   RedisServer server({.password = "pw"});
-  Prompt user(server, "echo pw");
+  Prompt user(server, "sleep 0.15; echo pw");
   user.enter("$L --ttl 9s job sh -c 'touch $D/started; read -r line; echo \"got $line\"'");
   user.wait_for([&] { return exists(user.file("started")); });
 
+  // The result of a slow helper is reused for a while, so the first reconnection does not run it.
   user.set_helper(kDisablesEcho);
-  server.disconnect_clients();
-  server.reset_counters();
-  user.wait_for([&] { return user.calls() > 1 && server.script_calls() > 0; });
+  user.wait_for([&] {
+    server.disconnect_clients();
+    server.reset_counters();
+    user.wait_for([&] { return server.script_calls() > 0; });
+    return user.calls() > 1;
+  });
   user.wait_until_helper_exited();
   CHECK(user.terminal().is_sane());
 
