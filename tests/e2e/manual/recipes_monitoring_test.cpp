@@ -59,9 +59,12 @@ struct MonitoringHost {
     std::string limits = recipe("Prometheus", "record: redlock_job_max_age_seconds");
     limits = replace_all(limits, "refresh", selected_job);
     sandbox.write("/srv/limits.yml", selected_job.empty() ? "" : limits);
+    // The sandbox may hide the source directory.
+    sandbox.write("/srv/rules.yml",
+                  read_file(RR_SOURCE_DIR "/scripts/packaging/redlock-run.rules.yml"));
+
     std::ostringstream test;
-    test << "rule_files: [limits.yml, " RR_SOURCE_DIR "/scripts/packaging/redlock-run.rules.yml]\n"
-         << "tests:\n- interval: 1m\n  input_series:\n";
+    test << "rule_files: [limits.yml, rules.yml]\ntests:\n- interval: 1m\n  input_series:\n";
     std::istringstream lines(metrics());
     for (std::string line; std::getline(lines, line);) {
       if (line.starts_with('#')) continue;
@@ -77,7 +80,6 @@ struct MonitoringHost {
       test << "    - {value: 1, labels: 'ALERTS{alertstate=\"firing\"," << alert << "}'}\n";
     }
     sandbox.write("/srv/test.yml", test.str());
-    // As root, because the source directory may be inaccessible to other users.
     const ProcessResult result = Launch({"promtool", "test", "rules", "test.yml"})
                                      .under(sandbox.command_prefix())
                                      .run(kComputeTimeout);
