@@ -46,7 +46,7 @@ std::string runs_text(const job::Job& job) {
   for (; skipped != history.skipped.end(); ++skipped) table.add(cells_of(*skipped));
   std::string text = table.take_text();
 
-  if (job.schedule && job.schedule->unlisted_run) text += last_run_text(job) + '\n';
+  if (job.unlisted_run) text += last_run_text(job) + '\n';
   if (history.success_age && std::ranges::none_of(history.runs, &job::Run::is_success))
     text += fmt::format("last success {} ago\n", format_duration(*history.success_age));
   if (history.last_failure && history.find(history.last_failure->id) == nullptr)

@@ -37,15 +37,24 @@ std::string gap_text(const job::MissedTimes& gap) {
                      local_time(gap.first), local_time(gap.last));
 }
 
+std::string schedule_option_text(const job::Job& job) {
+  return "--schedule " + expression_text(job.schedule->expression, job.schedule->zone);
+}
+
 std::string overdue_text(const job::Job& job) {
   return "overdue by " + format_duration(to_duration(job.now - job.schedule->due));
 }
 
 std::string undecided_text(const job::Job& job) {
   if (job.is_pause_unknown) return "too few servers replied to tell whether the job is paused";
-  if (!job.schedule->problem.empty()) return job.schedule->problem;
-  return job.history.unconfirmed_success_age ? "the servers disagree about the last success"
-                                             : "the last run was not recorded";
+  return job.schedule->problem;
+}
+
+std::string other_work_text(const job::Job& job) {
+  const job::Run* const last = job.last_ended();
+  const std::optional<job::Run>& scheduled = job.schedule->last_success;
+  if (last == nullptr || !last->is_success() || (scheduled && scheduled->id == last->id)) return "";
+  return "the last run had no --schedule, so use --acknowledge if it has repaired the job";
 }
 
 std::string alternation_text(const job::Job& job) {
@@ -66,8 +75,10 @@ std::vector<std::string> schedule_lines(const job::Job& job, std::size_t max_gap
   if (schedule.alternative) lines.push_back(alternation_text(job));
 
   const job::Answer overdue = job::is_overdue(job, job::kDefaultTolerance);
-  if (overdue == job::Answer::yes)
+  if (overdue == job::Answer::yes) {
     lines.push_back(overdue_text(job) + "; due " + local_time(schedule.due));
+    if (const std::string text = other_work_text(job); !text.empty()) lines.push_back(text);
+  }
   if (overdue == job::Answer::unknown) lines.push_back("due time unknown: " + undecided_text(job));
 
   std::vector<job::MissedTimes> gaps = job::missed_times(job, job::kDefaultTolerance);

@@ -61,13 +61,12 @@ Answer RunHistory::has_succeeded(Duration span) const {
 }
 
 const Run* Job::last_run() const {
-  if (schedule && schedule->unlisted_run && history.running() == nullptr)
-    return &*schedule->unlisted_run;
+  if (unlisted_run && history.running() == nullptr) return &*unlisted_run;
   return history.runs.empty() ? nullptr : &history.runs.front();
 }
 
 const Run* Job::last_ended() const {
-  return schedule && schedule->unlisted_run ? &*schedule->unlisted_run : history.last_ended();
+  return unlisted_run ? &*unlisted_run : history.last_ended();
 }
 
 std::optional<WallTime> Job::last_success() const {
@@ -81,10 +80,10 @@ const Run* Job::last_successful_run() const {
   for (const Run& run : history.runs) {
     if (run.is_success() && run.age == history.success_age) return &run;
   }
-  if (!schedule || !schedule->last_success) return nullptr;
+  if (!recorded_success) return nullptr;
 
   // The record omits runs without an occurrence, so the history may know of a later success.
-  const Run& recorded = *schedule->last_success;
+  const Run& recorded = *recorded_success;
   if (!history.success_age) return &recorded;
   const Seconds difference = now - whole_seconds(*history.success_age) - recorded.ended();
   return std::chrono::abs(difference) <= kSameRun ? &recorded : nullptr;

@@ -156,21 +156,16 @@ struct Schedule {
   std::string problem = {};
 
   /// The scheduled time for which the job still has to succeed. If that is unknown, because of
-  /// `problem` or because a success cannot be confirmed, these are its bounds. `latest_due` is
-  /// kEndOfTime if there is no upper bound.
+  /// `problem`, `due` is a lower bound, and `latest_due` is kEndOfTime.
   WallTime due = {};
   WallTime latest_due = {};
   /// Whether a run has started for `due`.
   bool is_due_started = false;
   /// The next scheduled time outside of a pause; nullopt if it is unknown or there is none.
   std::optional<WallTime> next = {};
-  /// Times until this one are not listed as missed, because they precede a change of the schedule.
+  /// Times until this one are not listed as missed, because the job may have had another schedule.
   WallTime valid_after = {};
-
-  /// The latest start in the occurrence record, if the history lacks it. A history expires after 90
-  /// days, so only the record has the last run of a yearly job.
-  std::optional<Run> unlisted_run = {};
-  /// The last success in the record.
+  /// The last success for a scheduled time, if the record has one.
   std::optional<Run> last_success = {};
 };
 
@@ -213,6 +208,11 @@ struct Job {
   bool is_pause_denied = false;
 
   RunHistory history = {};
+  /// The latest start in the occurrence record, if the history lacks it. A history expires after 90
+  /// days, so only the record has the last run of a yearly job.
+  std::optional<Run> unlisted_run = {};
+  /// The last success in the occurrence record.
+  std::optional<Run> recorded_success = {};
   /// The requested occurrence, or else that of the holder, or else the most recent one.
   std::optional<OccurrenceStatus> occurrence = {};
   /// The occurrence record of some server has a start or a schedule. The record outlives the

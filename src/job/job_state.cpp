@@ -25,13 +25,11 @@ JobState state_of(const Job& job, Duration tolerance) {
   if (overdue == Answer::unknown || job.is_pause_unknown) return JobState::unknown;
   if (job.pause) return JobState::paused;
 
+  if (overdue == Answer::yes)
+    return job.schedule->is_due_started ? JobState::failed : JobState::missed;
+
   const Run* const ended = job.last_ended();
-  const bool has_failed = ended != nullptr && ended->is_failure();
-  if (overdue == Answer::yes) {
-    const bool has_due_run_failed = has_failed && job.schedule->is_due_started;
-    return has_due_run_failed ? JobState::failed : JobState::missed;
-  }
-  if (has_failed) return JobState::failed;
+  if (ended != nullptr && ended->is_failure()) return JobState::failed;
 
   if (job.history.running() != nullptr) return JobState::running;
   if (job.schedule && job.schedule->latest_due < job.now) return JobState::late;

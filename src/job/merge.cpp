@@ -159,7 +159,10 @@ Job merge(const config::Config& config, std::string name, const JobCopies& copie
   if (!job.has_slots_option())
     job.occurrence = merge_occurrence(config.lock.occurrence, job, copies);
   merge_past_pauses(job, copies);
-  job.schedule = merge_schedule(job, copies);
+
+  const Events events = collect_events(job, copies);
+  merge_recorded_runs(job, events);
+  job.schedule = merge_schedule(job, copies, events);
 
   job.has_record = job.schedule || std::ranges::any_of(copies, has_occurrence_ids);
   job.has_unlisted_token = std::ranges::any_of(copies, has_counter_above_history);

@@ -12,6 +12,7 @@
 
 #include "base/wall_time.h"
 #include "config/config.h"
+#include "job/events.h"
 #include "job/job.h"
 #include "store/occurrences.h"
 
@@ -35,7 +36,7 @@ struct JobCopy {
   TimePoint history_read_at = {};
   /// The occurrence record. In a listing, its `occurrences` are cleared to save memory.
   store::OccurrenceRecord record = {};
-  /// The starts of the record on which the due time depends; see recent_starts().
+  /// The starts of the record on which the last run and the due time depend; see recent_starts().
   core::Starts starts = {};
   /// The occurrence ID of each run, by HistoryEntry::id.
   std::map<std::string, std::string> occurrence_ids = {};
@@ -71,10 +72,12 @@ RunHistory merge_runs(const Job& job, const JobCopies& copies, const Now& now);
 std::optional<OccurrenceStatus> merge_occurrence(const config::OccurrenceConfig& requested,
                                                  const Job& job, const JobCopies& copies);
 void merge_past_pauses(Job& job, const JobCopies& copies);
-std::optional<Schedule> merge_schedule(const Job& job, const JobCopies& copies);
+Events collect_events(const Job& job, const JobCopies& copies);
+void merge_recorded_runs(Job& job, const Events& events);
+std::optional<Schedule> merge_schedule(const Job& job, const JobCopies& copies, const Events& all);
 
-/// The latest starts of `record`, for merge_schedule(): back to the last success, and at least ten,
-/// or `count` if that is more.
+/// The latest starts of `record`, for collect_events(): back to the last success. With a schedule,
+/// that is the last scheduled one, and they are at least ten, or `count` if that is more.
 core::Starts recent_starts(const store::OccurrenceRecord& record, std::size_t count = 0);
 
 /// The occurrence of the run with this ID or token; empty if no record lists the run.

@@ -1,9 +1,6 @@
 // Decides the schedule of a job, which is that of its latest run with --schedule.
 #include <algorithm>
-#include <functional>
-#include <map>
 #include <set>
-#include <utility>
 
 #include "base/wall_time.h"
 #include "job/due_time.h"
@@ -12,55 +9,30 @@
 namespace redlock::job {
 namespace {
 
-/// How many starts are searched for alternating schedules.
-constexpr std::size_t kComparedStarts = 10;
 /// With this many other schedules in use at once, runs count as alternating: no edit explains it.
 constexpr std::size_t kManySchedules = 3;
 /// A record with this many starts may have lost older ones.
 constexpr std::ptrdiff_t kFullRecord = 60;
 
-Event event_of(const core::Start& start, const Job& job) {
-  Event event{.details = store::details_of(start), .counts = start.counts()};
-  if (const Run* const listed = job.history.find(start.run)) {
-    event.run = *listed;
-    event.is_listed = true;
-    // Trusts a success in the record, which the history can lack after a hash slot migration.
-    if (start.state == core::Start::State::succeeded) event.run->state = store::RunState::success;
-  } else {
-    event.run = Run{store::entry_of(start)};
-    // The limit keeps a corrupt time from overflowing.
-    const WallTime since = std::min(event.run->origin.since, kEpoch + Seconds::max() / 2);
-    event.run->started = since - event.details.clock_offset.value_or(Seconds(0));
-    // Treats an unfinished run as dead, because the history would list it if it held the lock.
-    if (event.run->is_running()) event.run->state = store::RunState::unknown;
-  }
-
-  event.time = event.first_time = event.run->started;
-  return event;
-}
-
-Events collect_events(const Job& job, const JobCopies& copies) {
-  core::Starts starts;
-  std::multimap<WallTime, Event, std::greater<>> by_time;
-  for (const JobCopy& copy : copies) {
-    core::merge(starts, copy.starts);
-    for (const auto& mark : {copy.record.marks.schedule, copy.record.marks.paused}) {
-      if (!mark) continue;
-      for (const WallTime time : {mark->first_time, mark->time})
-        by_time.emplace(time, Event{time, mark->first_time, mark->details});
+/// The events that are for a scheduled time: all with a schedule, and the starts that have the ID
+/// of such a time, as from --once-for or release 1.0.0. Sets `details.due` of the latter.
+Events scheduled_events(const Events& events, ScheduledTimes& times) {
+  Events scheduled;
+  std::optional<ScheduledTimes> former_times;
+  for (auto event = events.rbegin(); event != events.rend(); ++event) {
+    std::optional<WallTime> due = event->details.due;
+    if (event->has_schedule()) {
+      former_times.reset();
+      if (!times.includes(event->details)) former_times.emplace(event->details, events);
+    } else if (event->run) {
+      due = times.time_of(event->run->occurrence);
+      if (!due && former_times) due = former_times->time_of(event->run->occurrence);
     }
+    if (due) scheduled.emplace_back(*event).details.due = *due;
   }
 
-  for (const core::Start& start : starts) {
-    Event event = event_of(start, job);
-    by_time.emplace(event.time, std::move(event));
-  }
-
-  Events events;
-  for (auto& [time, event] : by_time) {
-    if (time <= job.now + kMaxEarly) events.push_back(std::move(event));
-  }
-  return events;
+  std::ranges::reverse(scheduled);
+  return scheduled;
 }
 
 /// The latest other schedule, if recent runs have changed back from it (A, B, A), or if many are in
@@ -86,10 +58,9 @@ std::optional<store::StartDetails> alternative_of(const Job& job, const Events& 
   return std::nullopt;
 }
 
-/// When the first run since the last change of the schedule took place; for a job that has always
-/// had this schedule, any time before its last success. Sets `valid_after` if there was a change.
-WallTime find_first_run(Schedule& schedule, const Job& job, const JobCopies& copies,
-                        const Events& events, ScheduledTimes& times) {
+/// Finds the first run since the last change of the schedule; for a job that has always had this
+/// schedule, any time before its last success.
+Baseline find_first_run(const Job& job, const Events& events, ScheduledTimes& times) {
   WallTime first = job.now;
   const Event* following = nullptr;
   for (const Event& event : events) {
@@ -98,91 +69,67 @@ WallTime find_first_run(Schedule& schedule, const Job& job, const JobCopies& cop
       // A mark stores only its first and last refusal, so `first` can precede this event. If this
       // event has started the ID of the last one, as in an earlier zone, no time was missed.
       if (following != nullptr && event.run &&
-          times.has_id(following->details.due, occurrence_of(event.run->id, copies)))
+          times.time_of(event.run->occurrence) == following->details.due)
         first = following->time;
-      schedule.valid_after = first;
-      return first;
+      return {.first_run = first, .follows_change = true};
     }
 
     following = &event;
     first = std::min(first, event.first_time);
   }
-
-  const bool is_full = std::ranges::count_if(events, &Event::counts) >= kFullRecord;
-  // A record that still has a success also has the first run with a schedule after it.
-  if (!is_full || std::ranges::any_of(events, &Event::is_success)) return first;
-
-  // A full record may have lost the first run. The history still has the time of its own first run,
-  // so go back to just before the scheduled time of that.
-  for (const JobCopy& copy : copies) {
-    if (copy.history.runs.empty()) continue;
-    const WallTime oldest = times.occurrence_at(job.now - whole_seconds(copy.history.age));
-    first = std::min(first, oldest - schedule::kLookAhead - Seconds(1));
-  }
-  return first;
+  return {.first_run = first};
 }
 
-/// Sets `unlisted_run` and `last_success` from the starts in the occurrence record.
-void add_runs_of_record(Schedule& schedule, const Job& job, const JobCopies& copies,
-                        const Events& events) {
-  const auto success = std::ranges::find_if(events, &Event::is_success);
-  if (success != events.end()) schedule.last_success = success->run;
-
-  const auto last = std::ranges::find_if(events, &Event::counts);
-  if (last == events.end() || last->is_listed) return;
-  const auto is_later = [&last](const Run& run) {
-    return run.state != store::RunState::unrecorded || run.started > last->time + kSameRun;
+/// Until release 2.0.0, a full record has dropped even the last scheduled success and the first
+/// run. If that may have happened, this estimates them from the history.
+void add_dropped_runs(Baseline& baseline, const Job& job, const JobCopies& copies,
+                      const Events& all, const Events& scheduled, const ScheduledTimes& times) {
+  const auto oldest_start = [](const Events& events) {
+    return std::ranges::find_if(events.rbegin(), events.rend(), &Event::counts);
   };
-  if (std::ranges::any_of(job.history.runs, is_later)) return;
+  const bool is_full = std::ranges::count_if(all, &Event::counts) >= kFullRecord;
+  if (!is_full || oldest_start(scheduled) == scheduled.rend() ||
+      std::ranges::any_of(scheduled, &Event::is_success))
+    return;
 
-  schedule.unlisted_run = last->run;
-  schedule.unlisted_run->age = to_duration(std::max(job.now - last->end(), Seconds(0)));
-  schedule.unlisted_run->occurrence = occurrence_of(last->run->id, copies);
+  // A success before the whole record may have had a schedule. A later one hides its time.
+  baseline.success = job.last_success().value_or(kEpoch);
+  if (baseline.success >= oldest_start(all)->time)
+    baseline.success = oldest_start(scheduled)->time - schedule::kLookAhead - Seconds(1);
+
+  // The history has the time of its own first run, so go back to just before its scheduled time.
+  for (const JobCopy& copy : copies) {
+    if (copy.history.runs.empty() || baseline.follows_change) continue;
+    const WallTime oldest = times.occurrence_at(job.now - whole_seconds(copy.history.age));
+    baseline.first_run = std::min(baseline.first_run, oldest - schedule::kLookAhead - Seconds(1));
+  }
 }
 
 }  // namespace
 
-std::optional<Schedule> merge_schedule(const Job& job, const JobCopies& copies) {
-  const Events events = collect_events(job, copies);
-  const auto latest = std::ranges::find_if(events, &Event::has_schedule);
-  if (latest == events.end()) return std::nullopt;
+std::optional<Schedule> merge_schedule(const Job& job, const JobCopies& copies, const Events& all) {
+  const auto latest = std::ranges::find_if(all, &Event::has_schedule);
+  if (latest == all.end()) return std::nullopt;
 
-  ScheduledTimes times(latest->details, events);
+  ScheduledTimes times(latest->details, all);
+  const Events events = scheduled_events(all, times);
   Schedule schedule{.expression = latest->details.schedule,
                     .zone = latest->details.zone,
-                    .dst_rule = dst_rule_of(latest->details)};
-  add_runs_of_record(schedule, job, copies, events);
-  schedule.alternative = alternative_of(job, events, times);
-  const WallTime first_run = find_first_run(schedule, job, copies, events, times);
-  set_due_time(schedule, job, events, times, first_run);
+                    .dst_rule = dst_rule_of(latest->details),
+                    .alternative = alternative_of(job, events, times)};
+  const auto success = std::ranges::find_if(events, &Event::is_success);
+  if (success != events.end()) schedule.last_success = success->run;
+
+  Baseline baseline = find_first_run(job, events, times);
+  schedule.valid_after = baseline.first_run;
+  add_dropped_runs(baseline, job, copies, all, events, times);
+  set_due_time(schedule, job, events, times, baseline);
 
   const Duration paused_for = job.pause ? job.pause->remaining : Duration();
   if (!paused_for.is_infinite())
     schedule.next = times.first_after(job.now + whole_seconds(paused_for));
   schedule.problem = times.problem();
   return schedule;
-}
-
-core::Starts recent_starts(const store::OccurrenceRecord& record, std::size_t count) {
-  core::Starts starts;
-  bool has_success = false;
-  bool has_schedule = false;
-  // Whether the last success or an older start has a schedule, which shows whether that is new.
-  bool has_earlier_schedule = false;
-  for (const store::StoredOccurrence& occurrence : record.occurrences) {
-    if (has_earlier_schedule && starts.size() >= std::max(count, kComparedStarts)) break;
-    for (const core::Start& start : occurrence.starts) {
-      const bool is_scheduled = !store::details_of(start).schedule.empty();
-      has_success = has_success || start.state == core::Start::State::succeeded;
-      has_schedule = has_schedule || is_scheduled;
-      has_earlier_schedule = has_earlier_schedule || (has_success && is_scheduled);
-      starts.push_back(start);
-    }
-  }
-
-  // Returns the starts only if they or a mark have a schedule; a start may lack its details.
-  const bool has_mark = record.marks.schedule || record.marks.paused;
-  return has_schedule || has_mark ? starts : core::Starts();
 }
 
 }  // namespace redlock::job

@@ -43,9 +43,14 @@ std::optional<MissedTimes> times_between(const schedule::Timetable& times, WallT
   return gap.count > 0 ? std::optional(gap) : std::nullopt;
 }
 
+/// Whether `run` is known not to be for a scheduled time.
+bool is_other_work(const Run& run, const schedule::Timetable& times) {
+  return run.state != store::RunState::unrecorded && !times.time_of(run.occurrence);
+}
+
 /// The time after which scheduled times count as missed if no run follows `run`.
-WallTime gap_start(const Job& job, const Run& run) {
-  const WallTime done = run.is_success() ? run.ended() : kEpoch;
+WallTime gap_start(const Job& job, const Run& run, const schedule::Timetable& times) {
+  const WallTime done = run.is_success() && !is_other_work(run, times) ? run.ended() : kEpoch;
   return std::max(
       {job.schedule->valid_after, job.pause_log.unknown_until, latest_scheduled_time(run), done});
 }
@@ -59,15 +64,21 @@ std::vector<MissedTimes> missed_times(const Job& job, Duration tolerance) {
 
   const std::vector<store::PauseLog::Period> periods = relevant_pauses(job).periods;
   std::vector<Run> runs = job.history.runs;
-  if (job.schedule->unlisted_run) runs = {*job.schedule->unlisted_run};
+  if (job.unlisted_run) runs = {*job.unlisted_run};
+  // A run can still start for the latest time, but not for an earlier one.
+  const WallTime last_missed =
+      std::max(job.now - whole_seconds(tolerance), times->last_until(job.now)) - Seconds(1);
   WallTime until = job.now;
 
   for (const Run& run : runs) {
+    // Other work does not make up for a time, but nothing is known before the oldest run.
+    if (&run != &runs.back() && is_other_work(run, *times)) continue;
+
     // Adds the gap (`after`, `until`], limited to the times after `run`, and moves `until` back to
     // `after`. The calls must therefore go from the latest period to the earliest.
     const auto add = [&](WallTime after, bool is_paused) {
-      const WallTime limit = is_paused ? job.now : job.now - whole_seconds(tolerance) - Seconds(1);
-      const auto gap = times_between(*times, std::max(after, gap_start(job, run)),
+      const WallTime limit = is_paused ? job.now : last_missed;
+      const auto gap = times_between(*times, std::max(after, gap_start(job, run, *times)),
                                      std::min(until, limit), is_paused);
       if (gap) gaps.push_back(*gap);
       until = std::min(until, after);
@@ -91,7 +102,8 @@ std::optional<MissedTimes> skipped_by_last_pause(const Job& job) {
   if (!times || job.pause_log.periods.empty()) return std::nullopt;
 
   const auto [begin, end] = job.pause_log.periods.back();
-  const WallTime after = job.last_run() == nullptr ? kEpoch : gap_start(job, *job.last_run());
+  const WallTime after =
+      job.last_run() == nullptr ? kEpoch : gap_start(job, *job.last_run(), *times);
   const std::optional<MissedTimes> gap = times_between(*times, std::max(after, begin - Seconds(1)),
                                                        std::min(end, job.now), /*is_paused=*/true);
   return gap && gap->next > job.now ? gap : std::nullopt;

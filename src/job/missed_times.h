@@ -26,8 +26,9 @@ struct MissedTimes {
 };
 
 /// The scheduled times without a run since the oldest listed run, latest first. Omits times during
-/// a successful run or before the last schedule change, and unpaused times within `tolerance` of
-/// now. Empty if the history is incomplete or this host cannot compute the schedule.
+/// a scheduled success or before the last schedule change, and the latest time if it is unpaused
+/// and within `tolerance` of now. Empty if the history is incomplete or this host cannot compute
+/// the schedule.
 std::vector<MissedTimes> missed_times(const Job& job, Duration tolerance);
 
 /// The times that the last pause has skipped, unless a run has started since, or a later time has

@@ -60,12 +60,13 @@ bool is_consistent(const JobCopy& copy) {
 }
 
 /// Fills `copy.occurrence_ids` from `record`. Without `keeps_all`, it saves memory by keeping only
-/// the latest run and those that are in the history or hold a lock.
+/// the latest run, those in the history or in `copy.starts`, and those that hold a lock.
 void index_occurrences(JobCopy& copy, const store::OccurrenceRecord& record, bool keeps_all) {
+  std::size_t index = 0;
   for (const store::StoredOccurrence& occurrence : record.occurrences) {
     for (const core::Start& start : occurrence.starts) {
-      const bool is_latest = copy.occurrence_ids.empty();
-      if (keeps_all || is_latest || has_run(copy.history, start.run) || holds_lock(copy, start.run))
+      const bool is_recent = index++ < std::max<std::size_t>(copy.starts.size(), 1);
+      if (keeps_all || is_recent || has_run(copy.history, start.run) || holds_lock(copy, start.run))
         copy.occurrence_ids.emplace(start.run.substr(0, store::kIdDigits), occurrence.id);
     }
   }
@@ -199,12 +200,12 @@ class JobReader : public client::Pipeline {
   }
 
   void set_record(JobCopy& copy, store::OccurrenceRecord record, bool is_recheck) const {
-    index_occurrences(copy, record, /*keeps_all=*/!is_listing_);
     if (plan_.history != ReadPlan::History::none) {
       // To list the missed times of one job, the schedule of each listed run must be known.
       const std::size_t count = is_listing_ ? 0 : store::kMaxHistoryEntries;
       copy.starts = recent_starts(record, count);
     }
+    index_occurrences(copy, record, /*keeps_all=*/!is_listing_);
 
     if (is_listing_) record.occurrences = std::vector<store::StoredOccurrence>();
     if (is_recheck) drop_new_starts(record, copy);

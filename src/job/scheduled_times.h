@@ -1,38 +1,16 @@
-// The runs that have stored a schedule, and the scheduled times that follow from them.
+// The scheduled times that follow from the runs that have stored a schedule.
 #pragma once
 
 #include <map>
 #include <optional>
 
 #include "base/wall_time.h"
-#include "job/job.h"
+#include "job/events.h"
 #include "schedule/occurrence.h"
 #include "schedule/syntax.h"
 #include "schedule/timetable.h"
 
 namespace redlock::job {
-
-/// A start, or the mark of a run with --schedule that did not get the lock.
-struct Event {
-  /// When the run started: by the history, or else by its host's clock minus any known offset.
-  WallTime time = {};
-  /// When the first run with this schedule wrote the mark; for a start, the same as `time`.
-  WallTime first_time = {};
-  store::StartDetails details = {};
-  /// The run of a start, with the history's state and duration if `is_listed`; nullopt for a mark.
-  std::optional<Run> run = {};
-  bool is_listed = false;
-  /// Whether this is a start that counts as an attempt: false for a mark or a cancelled start.
-  bool counts = false;
-
-  bool has_schedule() const { return !details.schedule.empty(); }
-  bool is_success() const { return run && run->is_success(); }
-  WallTime end() const {
-    return time + (run && run->took ? whole_seconds(*run->took) : Seconds(0));
-  }
-};
-/// The starts and marks of a job, the latest first.
-using Events = std::vector<Event>;
 
 inline schedule::DstRule dst_rule_of(const store::StartDetails& details) {
   return details.has_systemd_dst ? schedule::DstRule::systemd : schedule::DstRule::cron;
@@ -69,9 +47,9 @@ class ScheduledTimes {
     return timetable_ ? timetable_.value().last_until(time + schedule::kLookAhead) : time;
   }
 
-  /// Whether `id` is known to be the occurrence ID of the scheduled time `due`.
-  bool has_id(WallTime due, const std::string& id) const {
-    return timetable_ && timetable_.value().id_at(due) == id;
+  /// The scheduled time with the occurrence ID `id`; nullopt if none is known to have it.
+  std::optional<WallTime> time_of(const std::string& id) const {
+    return timetable_ ? timetable_.value().time_of(id) : std::nullopt;
   }
 
   /// Whether a run with `other` belongs to this schedule. With a different zone name it does if its

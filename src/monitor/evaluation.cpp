@@ -124,7 +124,7 @@ void Evaluation::add_overdue(const job::Job& job) {
     const int code = job::exit_status(problems, job::blocking_count(job.server_count()));
     return add_line(job, code, "unknown: cannot read the schedule on " + problems.front().text());
   }
-  if (!job.schedule && job.history.runs.empty())
+  if (!job.schedule && job.last_run() == nullptr)
     return add_line(job, kExitCheckFailed, "no runs recorded");
   if (!job.schedule) {
     return add_line(job, config::kExitConfig,
@@ -150,10 +150,12 @@ void Evaluation::add_overdue(const job::Job& job) {
   }
 
   // A failure after a success is a new problem, even if it makes the same time due again.
-  const WallTime since = std::max(job.schedule->due, job.last_success().value_or(kEpoch));
+  const std::optional<job::Run>& success = job.schedule->last_success;
+  const WallTime since = std::max(job.schedule->due, success ? success->ended() : kEpoch);
   const std::string text =
-      with_semicolons({inspect::overdue_text(job), due, inspect::running_text(job),
-                       inspect::last_run_text(job), pause, inspect::alternation_text(job)});
+      with_semicolons({inspect::overdue_text(job), due, inspect::schedule_option_text(job),
+                       inspect::running_text(job), inspect::last_run_text(job),
+                       inspect::other_work_text(job), pause, inspect::alternation_text(job)});
   add_line(job, kExitCheckFailed, text, identify_problem(job, since, job.schedule->due));
 }
 

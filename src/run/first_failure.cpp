@@ -44,7 +44,7 @@ void record_first_failure(const config::Config& config, const job::Job& job, int
   const config::OccurrenceConfig& occurrence = config.lock.occurrence;
   const WallTime now = os::wall_now();
   const bool is_scheduled = !occurrence.details.schedule.empty();
-  const bool is_monitored = is_scheduled ? job.schedule.has_value() : job.last_run() != nullptr;
+  const bool is_monitored = is_scheduled ? job.schedule.has_value() : !job.history.runs.empty();
 
   // Store nothing if the servers know the job, the run is late, or the lock is not known to be free
   // and unpaused. In the last two cases the run would have been skipped anyway.

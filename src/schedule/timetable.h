@@ -1,6 +1,7 @@
 // The times of a schedule that another host has stored.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -26,8 +27,8 @@ class Timetable {
   WallTime first_after(WallTime time) const { return occurrence_at(time).next_due; }
   /// The latest scheduled time at or before `time`.
   WallTime last_until(WallTime time) const { return occurrence_at(time).due; }
-  /// The occurrence ID of last_until(`time`).
-  std::string id_at(WallTime time) const { return occurrence_at(time).id; }
+  /// The scheduled time whose occurrence ID is `id`; nullopt if there is none.
+  std::optional<WallTime> time_of(const std::string& id) const;
 
  private:
   Timetable(const Expression& expression, UtcOffset zone)

@@ -165,14 +165,14 @@ TEST_CASE("--acknowledge warns that a run can still fail after --break") {
   CHECK(time.monitor() == exit_with(0));
 }
 
-TEST_CASE("--acknowledge does not end an alarm that a manual run has suspended") {
+TEST_CASE("--acknowledge does not end an alarm that a rerun has suspended") {
   RedisServer server;
   VirtualTime time(server);
   raise_alarm(time);
-  Run manual = start_holder(time, {"--ttl", "1h"});
+  Run rerun = start_holder(time, {"--schedule", "30 2 * * *", "--attempts", "2", "--ttl", "1h"});
   CHECK(time.run({"--acknowledge", "job"}).out == "job: nothing to acknowledge\n");
-  manual.signal(SIGTERM);
-  manual.wait();
+  rerun.signal(SIGTERM);
+  rerun.wait();
   CHECK(time.monitor() == exit_with(1));
 }
 

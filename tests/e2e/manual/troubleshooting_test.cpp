@@ -227,9 +227,11 @@ TEST_CASE("questions: making up for missed days ends the alarm only if all of th
   CHECK(time.monitor() == exit_with(1));
 
   CHECK(run("").out == "2030-01-08\n2030-01-09\n");
-  CHECK(time.monitor() == exit_with(0));
-  CHECK(time.history("nightly")["missed"][0]["count"] == 2);
+  CHECK(time.monitor() == exit_with(1));
+  CHECK(time.history("nightly")["missed"][0]["count"] == 3);
+
   CHECK(time.run({"--schedule", "30 2 * * *", "nightly", "echo", "latest"}).out == "latest\n");
+  CHECK(time.monitor() == exit_with(0));
 }
 
 TEST_CASE("questions: staging takes the run of production, unless it has its own prefix") {

@@ -63,8 +63,8 @@ void check_reports_stopped_job(VirtualTime time) {
   const ProcessResult missed = time.run({"-q", "--history", "--overdue", "15m"});
   CHECK_EXIT(missed, exit_with(1));
   CHECK(missed.out.starts_with("backup: " + phrase::kOverdueBy + "16m"));
-  CHECK(
-      contains(missed.out, "; due 2030-01-08 02:30:00; " + phrase::kLastRun + "2030-01-07 02:30:"));
+  CHECK(contains(missed.out, "; due 2030-01-08 02:30:00; --schedule '30 2 * * *' in UTC; " +
+                                 phrase::kLastRun + "2030-01-07 02:30:"));
   CHECK(lines_in(missed.out).size() == 1);
   CHECK(missed.err == "");
   CHECK_EXIT(time.run({"--history", "backup", "--overdue", "15m"}), exit_with(1));
@@ -141,7 +141,7 @@ TEST_CASE("a success counts for the time at which it has ended, even if it is re
   CHECK_EXIT(time.run({"--history", "job", "--within", "20m"}), exit_with(0));
 }
 
-TEST_CASE("a failed job stays overdue during its next run, until a manual run succeeds") {
+TEST_CASE("a failed job stays overdue during its next run, until a rerun succeeds") {
   RedisServer server;
   VirtualTime time(server);
   cron(time, "job", kDaily, 3);
@@ -151,7 +151,7 @@ TEST_CASE("a failed job stays overdue during its next run, until a manual run su
   CHECK(time.history("job")["job_state"] == "failed");
   CHECK(contains(time.run({"--history", "--overdue", "15m"}).out,
                  ": " + phrase::kExitStatus + "3\n"));
-  CHECK_EXIT(time.run({"job", "true"}), exit_with(0));
+  CHECK_EXIT(time.run({"--schedule", kDaily, "--attempts", "2", "job", "true"}), exit_with(0));
   CHECK(time.monitor() == exit_with(0));
   CHECK(time.history("job")["job_state"] == "ok");
 }
@@ -335,7 +335,7 @@ TEST_CASE("a pause that was ended early excuses no later time, even if the job f
     CHECK_EXIT(time.run({"--resume", "*"}), exit_with(0));
     CHECK(time.monitor() == exit_with(1));
     for (const char* const name : {"by-name", "by-pattern"})
-      CHECK_EXIT(time.run({name, "true"}), exit_with(0));
+      CHECK_EXIT(time.run({"--schedule", weekly, "--attempts", "2", name, "true"}), exit_with(0));
     CHECK(time.monitor() == exit_with(0));
     for (const std::int64_t day : {7, 9, 10, 15}) {
       CAPTURE(day);
@@ -504,7 +504,8 @@ TEST_CASE("a host without the job's zone reports a stopped job, and says what it
   CHECK_EXIT(monitor(), exit_with(0));
   time.advance_to(kDay + kHour);
   CHECK_EXIT(monitor(), exit_with(1));
-  CHECK_EXIT(time.run({"job", "true"}), exit_with(0));
+  // No run has stored the time that follows this acknowledgment.
+  CHECK_EXIT(time.run({"--acknowledge", "job"}), exit_with(0));
   time.advance_to(kDay + 2 * kHour);
   CHECK_EXIT(monitor(), exit_with(78));
   CHECK(contains(monitor().out,

@@ -164,8 +164,8 @@ TEST_CASE("the stored size is within the bound in src/store/README.md") {
   for (const std::string& id : ids) add_starts(id, 3, core::Start::State::failed);
   const std::size_t id_bytes = ids.back().size() + 1 + 3 * start_bytes;
   CHECK(size_of(archive) <= header + 140 * id_bytes);
-  // The record repeats 64 IDs, with their schedules.
-  CHECK(size_of(kJobRecord) <= id_bytes * 64 * 2);
+  // The record repeats 64 IDs and, without a success, the first one, all with their schedules.
+  CHECK(size_of(kJobRecord) <= (id_bytes * 64 + kMaxStarts * start_bytes) * 2);
 }
 
 TEST_CASE("without access to the archives, only a recent ID has a known state") {

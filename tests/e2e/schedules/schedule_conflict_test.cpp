@@ -200,7 +200,7 @@ TEST_CASE("a timer is not overdue for a time that daylight saving skips, or betw
   CHECK(time.history("last_day")["due"] == "2030-03-31T23:00:00Z");
   time.advance_to(82 * kDay + VirtualTime::kHour);
   // Without --schedule, so that the monitor has to compute the next time.
-  CHECK_EXIT(time.run({"nightly", "true"}), exit_with(0));
+  CHECK_EXIT(time.run({"--once-for", "2030-03-30T02:30", "nightly", "true"}), exit_with(0));
   time.advance_to(83 * kDay + 12 * VirtualTime::kHour);
   CHECK(time.monitor() == exit_with(0));
   time.advance_to(84 * kDay);

@@ -16,22 +16,21 @@ namespace redlock::test {
 struct DueRules {
   using Time = std::int64_t;
 
+  /// A run for a scheduled time. Other work under the lock does not matter.
   struct Run {
     /// Not before its scheduled time, even if its host has started it slightly early.
     Time start = 0;
     /// Set if it has stored a schedule: its time in that schedule.
     std::optional<Time> time = {};
-    /// It has --schedule or --once-for.
-    bool has_occurrence = false;
   };
 
   /// The current schedule.
   CronTimes* times = nullptr;
   /// The time of the first run with that schedule, or the following one if that run was refused.
   Time first_time = 0;
-  /// When the last success has ended.
+  /// When the last successful Run has ended.
   Time last_success = 0;
-  /// The runs with an occurrence that have failed since the last acknowledgment.
+  /// The runs that have failed since the last acknowledgment.
   std::vector<Run> failures = {};
   std::optional<Run> lock_holder = {};
   /// The end of each pause, by its beginning. They do not overlap.
@@ -49,10 +48,10 @@ struct DueRules {
         due = std::min(due, time_of(run));
     }
     if (!lock_holder) return due;
-    // Rule 2. A run with an occurrence is for its own time. If it has none, or the job has already
-    // succeeded for that time, it is for the due time, unless it has started after the next one.
+    // Rule 2. A run is for its own time. If the job has already succeeded for that time, it is for
+    // the due time, unless it has started after the next one.
     const Time own = time_of(*lock_holder);
-    if (lock_holder->has_occurrence && own > last_success) due = std::min(due, own);
+    if (own > last_success) due = std::min(due, own);
     return own < times->first_after(due) ? first_unexcused_after(std::max(due, last_success)) : due;
   }
 
@@ -74,7 +73,8 @@ struct DueRules {
     return time;
   }
 
-  /// A run without a schedule is for the last time of the current one at its start.
+  /// A run of version 1.0.0, which stores no schedule, is for the last time of the current one at
+  /// its start.
   Time time_of(const Run& run) const { return run.time ? *run.time : times->last_until(run.start); }
 };
 

@@ -43,33 +43,114 @@ TEST_CASE("a success that has ended before its scheduled time covers it") {
   CHECK(job.due(night(1) + kHour) == night(2));
 }
 
-TEST_CASE("a manual success covers the times until its end, and no later one") {
+TEST_CASE("a success covers the times until its end, and no later one") {
   Nightly job = healthy();
-  job.finish(job.manual_run(night(2) - kHour, kHour - 1));
+  job.succeed(night(2) - kHour, kHour - 1);
   CHECK(job.due(night(2) + kHour) == night(2));
-  job.finish(job.manual_run(night(3) - kHour, 2 * kHour));
+  job.succeed(night(3) - kHour, 2 * kHour);
   CHECK(job.due(night(3) + kHour) == night(4));
 }
 
-TEST_CASE(
-    "a manual success does not cover a time that the slow clock of its host has not reached") {
+TEST_CASE("other work under the lock neither ends an alarm nor makes the job ok") {
   Nightly job = healthy();
-  job.skew = -5 * kMinute;
-  job.finish(job.manual_run(night(1) + kMinute, kMinute));
-  CHECK(job.overdue(night(1) + kHour) == Answer::yes);
+  std::string state = "missed";
+  SUBCASE("a missed time") {}
+  SUBCASE("a failure") {
+    job.fail(night(1));
+    state = "failed";
+  }
 
-  job.finish(job.manual_run(night(1) + kHour, kMinute));
-  CHECK(job.overdue(night(1) + (2 * kHour)) == Answer::no);
+  // These displace the job's own runs from the history, and from the recent lines of the record.
+  for (Time count = 1; count <= 200; ++count) {
+    const Time start = night(1) + kHour + (count * kMinute);
+    job.finish(job.once_for(count % 2 == 0 ? "" : fmt::format("v{}", count), start));
+    CHECK(job.due(start + 30) == night(1));
+    CHECK(job.state(start + 30) == state);
+  }
+  job.acknowledge(night(1) + (9 * kHour));
+  CHECK(job.due(night(1) + (10 * kHour)) == night(2));
+  CHECK(job.state(night(1) + (10 * kHour)) == "ok");
+}
+
+TEST_CASE("other work does not postpone an alarm while it holds the lock") {
+  Nightly job = healthy();
+  job.server.acquire(std::make_shared<StoredRun>(job.manual_run(night(1) - kHour, 9 * kDay)));
+  CHECK(job.due(night(1) + kHour) == night(1));
+  CHECK(job.state(night(1) + kHour) == "missed");
+}
+
+TEST_CASE("the due time of a job that fails between deployments never moves") {
+  Nightly job;
+  job.expression = "* * * * *";
+  SUBCASE("a new job") {}
+  SUBCASE("after a success") {
+    job.succeed(night(0) - kMinute, 1);
+  }
+  SUBCASE("after a success under another schedule") {
+    job.expression = "0 * * * *";
+    job.succeed(night(0) - kHour, 1);
+    job.expression = "* * * * *";
+  }
+  SUBCASE("a new job under the lock of earlier deployments") {
+    for (Time day = 80; day > 0; --day)
+      job.finish(job.once_for(fmt::format("old{}", day), night(-day)));
+  }
+
+  for (Time count = 0; count < 200; ++count) {
+    const Time start = night(0) + (count * kMinute);
+    job.fail(start, 1);
+    job.finish(job.once_for(fmt::format("v{}", count), start + 30));
+    REQUIRE(job.due(start + 40) == night(0));
+  }
+}
+
+TEST_CASE("a run with the ID of a scheduled time makes up for that time, and for no later one") {
+  Nightly job = healthy();
+  job.fail(night(1));
+  const Time noon = night(3) + (10 * kHour);
+  job.finish(job.once_for("2027-01-02T02:00", noon));
+  CHECK(job.due(noon + 2) == night(2));
+
+  // The schedule has no such time.
+  job.finish(job.once_for("2027-01-04T03:00", noon + kMinute));
+  CHECK(job.due(noon + kMinute + 2) == night(2));
+
+  job.finish(job.once_for("2027-01-04T02:00", noon + kHour));
+  CHECK(job.due(noon + kHour + 2) == night(4));
+  SUBCASE("also after many deployments") {
+    for (Time count = 1; count <= 100; ++count)
+      job.finish(job.once_for(fmt::format("v{}", count), noon + kHour + (count * kMinute)));
+    CHECK(job.due(night(4) - kHour) == night(4));
+  }
+  SUBCASE("also after a change of the schedule") {
+    job.expression = "0 3 * * *";
+    job.refuse(noon + (2 * kHour));
+    CHECK(job.due(night(4) - kHour) == night(4) + kHour);
+  }
+}
+
+TEST_CASE("a success before the whole record counts, because 2.0.0 has dropped its line") {
+  Nightly job = healthy();
+  job.succeed(night(5));
+  for (Time day = 6; day <= 100; ++day) job.fail(night(day));
+  const Time now = night(100) + (2 * kHour);
+  const auto due_without_old_lines = [&job, now] {
+    JobCopy copy = job.server.read(now);
+    std::erase_if(copy.starts, [](const core::Start& start) {
+      return store::start_time(start) < from_unix(night(40));
+    });
+    return to_unix(test::merged({copy}, {}, now).schedule.value().due);
+  };
+  CHECK(due_without_old_lines() == night(6));
+
+  // A later success of other work hides its time, so the oldest failure is due.
+  job.finish(job.manual_run(night(100) + kHour, 1));
+  CHECK(due_without_old_lines() == night(40));
 }
 
 TEST_CASE("a run that holds the lock has until the following time") {
   Nightly job = healthy();
-  SUBCASE("a scheduled run") {
-    job.hold(night(1));
-  }
-  SUBCASE("a manual run") {
-    job.server.acquire(std::make_shared<StoredRun>(job.manual_run(night(1) - kHour, 9 * kDay)));
-  }
+  job.hold(night(1));
   CHECK(job.state(night(2) + kTolerance) == "running");
   CHECK(job.state(night(2) + kTolerance + 1) == "missed");
   CHECK(job.due(night(5)) == night(2));
@@ -255,16 +336,13 @@ TEST_CASE("forgetting an occurrence does not end an alarm") {
 TEST_CASE("only a later success clears a failure") {
   Nightly job = healthy();
   const Time end = night(1) + (10 * kMinute);
-  SUBCASE("the run has waited for a manual success") {
-    job.finish(job.manual_run(night(1) - (10 * kMinute), 20 * kMinute));
+  SUBCASE("the run has waited for the success of an earlier time") {
+    job.server.forget(job.run_at(night(0), 0).occurrence);
+    job.succeed(night(1) - (10 * kMinute), 20 * kMinute);
   }
   SUBCASE("a success was forgotten") {
     job.succeed(end - 1, 1);
     job.server.forget(job.run_at(night(1), 0).occurrence);
-  }
-  SUBCASE("a manual success has cleared the first attempt") {
-    job.fail(night(1));
-    job.finish(job.manual_run(end - 1, 1));
   }
   CHECK(job.due(end) == night(2));
   job.fail(end, 1);
@@ -278,17 +356,13 @@ TEST_CASE("only a later success clears a failure") {
   Nightly retried = job;
   retried.hold(end + kHour);
   CHECK(retried.due(end + (2 * kHour)) == night(2));
-  job.finish(job.manual_run(end + 1, 1));
+  job.succeed(end + 1, 1);
   CHECK(job.due(end + kHour) == night(2));
 }
 
 TEST_CASE("a failure after a success stays due when the history no longer lists them") {
-  Nightly job = healthy();
-  StoredRun success = job.manual_run(night(1) - kHour, 2 * kHour);
-  SUBCASE("a manual success") {}
-  SUBCASE("a success with --once-for") {
-    success.occurrence = "v1";
-  }
+  Nightly job;
+  const StoredRun success = job.run_at(night(1) - kHour, 2 * kHour);
   job.finish(success);
   job.fail(success.end, 1);
   for (Time count = 1; count <= 25; ++count) {
@@ -300,9 +374,9 @@ TEST_CASE("a failure after a success stays due when the history no longer lists 
   CHECK(job.due(night(200)) == night(1));
 }
 
-TEST_CASE("a run that dies after a manual success makes its time due") {
-  Nightly job = healthy();
-  job.finish(job.manual_run(night(1) - kHour, 2 * kHour));
+TEST_CASE("a run that dies makes its time due, although an earlier success has covered it") {
+  Nightly job;
+  job.succeed(night(1) - kHour, 2 * kHour);
   job.hold(night(1) + kHour, kHour);
   CHECK(job.overdue(night(1) + (2 * kHour) - 1) == Answer::no);
   CHECK(job.due(night(1) + (2 * kHour)) == night(1));
@@ -333,16 +407,6 @@ TEST_CASE("a start on a server that has missed the success does not make its tim
           from_unix(night(2)));
 }
 
-TEST_CASE("a failure after a success is uncertain if an unrecorded run has followed it") {
-  Nightly job = healthy();
-  job.finish(job.manual_run(night(1) - kHour, 2 * kHour));
-  job.fail(night(1) + kHour);
-  const Time now = night(1) + (3 * kHour);
-  JobCopy copy = job.server.read(now);
-  copy.locks[0].fence = (now - kHour) * 1000;
-  CHECK(is_overdue(test::merged({copy}, {}, now), kDefaultTolerance) == Answer::unknown);
-}
-
 TEST_CASE("a pause excuses the times until its end") {
   Nightly job = healthy();
   job.pause(night(0) + kHour, night(3) + kHour);
@@ -370,7 +434,7 @@ TEST_CASE("--resume stores the end of the pause for a job that is behind") {
   job.pause(night(7) + kMinute, night(16));
   job.server.release(run);
   job.resume(night(7) + (2 * kHour));
-  job.finish(job.manual_run(night(8), kMinute));
+  job.succeed(night(8));
   for (const Time day : {15, 16, 17, 30, 200}) CHECK(job.overdue(night(day)) == Answer::yes);
   CHECK(job.due(night(17)) == night(14));
 }
@@ -457,10 +521,10 @@ TEST_CASE("pauses do not extend the time of a hung run") {
   CHECK(job.due(night(3)) == night(2));
 }
 
-TEST_CASE("a pause between two times does not affect a manual run") {
+TEST_CASE("a pause between two times does not affect a running job") {
   Nightly job = healthy();
-  job.server.acquire(std::make_shared<StoredRun>(job.manual_run(night(1) - kHour, 3 * kHour)));
-  job.pause(night(1) - (9 * kMinute), night(1) - kMinute);
+  job.hold(night(1), 3 * kHour);
+  job.pause(night(1) + kMinute, night(1) + (9 * kMinute));
   CHECK(job.state(night(1) + kHour) == "running");
 }
 
@@ -550,10 +614,10 @@ TEST_CASE("a monitor that cannot compute the schedule uses the stored times") {
   CHECK(late.problem.find(remedy) != std::string::npos);
   CHECK(late.problem.find('\x1b') == std::string::npos);
   CHECK_FALSE(late.next);
-  // No run has stored the time that follows this success.
-  job.finish(job.manual_run(night(1) + kHour, kMinute));
-  CHECK(job.overdue(night(1) + (2 * kHour)) == Answer::unknown);
-  CHECK(job.state(night(1) + (2 * kHour)) == "unknown");
+  // No run has stored the time that follows the end of this success.
+  job.succeed(night(1) + kHour, kDay);
+  CHECK(job.overdue(night(2) + (2 * kHour)) == Answer::unknown);
+  CHECK(job.state(night(2) + (2 * kHour)) == "unknown");
 }
 
 TEST_CASE("alternating zones are reported, unless they have the same times") {
@@ -620,30 +684,20 @@ TEST_CASE("marks from the future are ignored") {
   CHECK(job.due(night(2)) == night(1));
 }
 
-TEST_CASE("a run without an entry may have succeeded") {
-  const Nightly job = healthy();
-  const auto overdue = [&job](Time now) {
-    JobCopy copy = job.server.read(now);
-    copy.locks[0].fence = night(1) * 1000;
-    return is_overdue(test::merged({copy}, {}, now), kDefaultTolerance);
-  };
-  CHECK(overdue(night(2) + kTolerance) == Answer::unknown);
-  CHECK(overdue(night(2) + kTolerance + 1) == Answer::yes);
+TEST_CASE("a run that is in neither the history nor the record was not for a scheduled time") {
+  JobCopy copy = healthy().server.read(night(1) + kHour);
+  copy.locks[0].fence = night(1) * 1000;
+  CHECK(is_overdue(test::merged({copy}, {}, night(1) + kHour), kDefaultTolerance) == Answer::yes);
 }
 
-TEST_CASE("a success that no quorum confirms makes the answer unknown") {
-  Nightly job = healthy();
-  job.fail(night(2));
-  const auto overdue = [&job](Time now) {
-    JobCopy recent = job.server.read(now);
-    recent.history.runs.pop_back();
-    const JobCopy stale = recent;
-    recent.history.success_age = Duration::seconds(now - night(2) + kHour);
-    return is_overdue(test::merged({recent, stale, test::failed_copy()}, {}, now),
-                      kDefaultTolerance);
-  };
-  CHECK(overdue(night(2) + kTolerance) == Answer::unknown);
-  CHECK(overdue(night(2) + kTolerance + 1) == Answer::yes);
+TEST_CASE("the record of one server is enough to confirm a success") {
+  const Nightly stale = healthy();
+  Nightly current = stale;
+  current.succeed(night(1));
+  const Time now = night(1) + kHour;
+  const Job job = test::merged(
+      {current.server.read(now), stale.server.read(now), test::failed_copy()}, {}, now);
+  CHECK(is_overdue(job, kDefaultTolerance) == Answer::no);
 }
 
 TEST_CASE("without a quorum of histories or records, the answer is unknown") {

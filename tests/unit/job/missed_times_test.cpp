@@ -18,6 +18,25 @@ TEST_CASE("missed times are those without a start, outside of a success and the 
   CHECK(gaps_of(job, night(7) + kTolerance + 1) == "7-7:1 4-4:1 1-2:2 ");
 }
 
+TEST_CASE("a time is listed as missed as soon as the next one has come") {
+  Nightly job;
+  job.expression = "* * * * *";
+  job.succeed(night(0), 1);
+  CHECK(gaps_of(job, night(0) + (2 * kMinute) - 1) == "");
+  CHECK(gaps_of(job, night(0) + (2 * kMinute)) == "0-0:1 ");
+  job.succeed(night(0) + (2 * kMinute), 1);
+  CHECK(gaps_of(job, night(0) + (2 * kMinute) + 2) == "0-0:1 ");
+}
+
+TEST_CASE("other work under the lock hides no missed time, and adds none before the first run") {
+  Nightly job;
+  job.finish(job.manual_run(night(-5), 1));
+  job.succeed(night(0));
+  job.finish(job.manual_run(night(1) - kHour, 2 * kHour));
+  job.finish(job.once_for("v1", night(2) + kHour));
+  CHECK(gaps_of(job, night(2) + (2 * kHour)) == "1-2:2 ");
+}
+
 TEST_CASE("times before the last change of the schedule are not listed as missed") {
   Nightly job = healthy();
   job.expression = "0 2 * 1 *";

@@ -72,6 +72,13 @@ class Nightly {
     return {.number = ++count_, .start = start, .skew = skew, .end = start + took};
   }
 
+  /// A run of one second with --once-for.
+  StoredRun once_for(const std::string& id, Time start) {
+    StoredRun run = manual_run(start, 1);
+    run.occurrence = id;
+    return run;
+  }
+
   StoredRun run_at(Time start, Time took, RunState result = RunState::success) {
     const schedule::Expression cron = schedule::parse_cron(expression).value();
     const schedule::Occurrence occurrence = schedule::current_occurrence(

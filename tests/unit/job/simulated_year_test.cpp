@@ -4,11 +4,11 @@
 //
 // The result may differ from the rules only in these cases, which redlock-run-limits(7) lists:
 //   (a) The schedule has changed, and no run has stored the new one yet.
-//   (b) The history has expired, and with it a manual success or the end of a run of version 1.0.0.
+//   (b) The history has expired, and with it the end of a run of version 1.0.0.
 //   (c) No run has stored a schedule yet.
 //   (d) A host with version 1.0.0 has set a pause, or only such hosts have started the job.
 //   (e) The schedule was changed back to an earlier one, and runs were refused around the change.
-//   (f) After many failures in a row, an alarm names a later due time.
+//   (f) After a change of the schedule and many failures, an alarm names a later due time.
 //
 // Clocks differ by a few seconds, so the order of events that are closer than that is undecidable.
 // Such events do not occur: hosts start runs around second 0 of a minute, the operator acts at
@@ -302,9 +302,12 @@ class World {
     run.is_old = host.is_old;
     if (host.is_old) run.details = {};
     const bool has_started = start(std::move(run), host);
-    if (has_started) started_times_.insert(time);
-    if (has_started && !host.is_old)
-      tell([time](DueRules& rules) { rules.lock_holder->time = time; });
+    if (has_started) {
+      started_times_.insert(time);
+      DueRules::Run holder{.start = last_start_};
+      if (!host.is_old) holder.time = time;
+      tell([&holder](DueRules& rules) { rules.lock_holder = holder; });
+    }
     if (!host.is_old) account_for_stored_schedule(time, has_started);
     if (has_started) account_for_start(host);
   }
@@ -337,8 +340,6 @@ class World {
     running_ = stored;
     granting_ = std::move(granting);
     last_start_ = now_ + kMaxSkew;
-    const DueRules::Run holder{.start = last_start_, .has_occurrence = !stored->occurrence.empty()};
-    tell([&holder](DueRules& rules) { rules.lock_holder = holder; });
     add(stored->end, Step::end);
     if (is_watched() && dice_.one_in(2)) add(dice_.between(now_, stored->end), Step::check);
     return true;
@@ -351,19 +352,23 @@ class World {
         server.release(run);
     }
     const bool is_success = run->result == RunState::success;
-    const bool has_occurrence = !run->occurrence.empty();
+    if (is_watched() && !is_success) add(now_, Step::check);
+    if (!run->occurrence.empty()) ++starts_since_success_;
+    if (!truth_.lock_holder) return;
+
     tell([&](DueRules& rules) {
       const DueRules::Run holder = std::exchange(rules.lock_holder, std::nullopt).value();
-      if (is_success) rules.last_success = std::max(now_, holder.start);
-      if (is_success && has_occurrence) rules.failures.clear();
-      if (!is_success && has_occurrence) rules.failures.push_back(holder);
+      rules.failures.push_back(holder);
+      if (!is_success) return;
+      rules.last_success = std::max(now_, holder.start);
+      rules.failures.clear();
     });
+    if (!is_success) return;
+
     // Case (b).
-    if (is_success && has_occurrence)
-      recorded_success_ = run->is_old ? last_start_ : truth_.last_success;
-    if (has_occurrence) starts_since_success_ = is_success ? 0 : starts_since_success_ + 1;
-    if (is_success && !run->details.schedule.empty()) has_refusal_ = false;
-    if (is_watched() && !is_success) add(now_, Step::check);
+    recorded_success_ = run->is_old ? last_start_ : truth_.last_success;
+    starts_since_success_ = 0;
+    if (!run->details.schedule.empty()) has_refusal_ = false;
   }
 
   // The operator.
@@ -572,8 +577,8 @@ class World {
     ++tally_[fmt::format("{}, {}", activity, is_alarm ? "overdue" : "not overdue")];
     if (is_alarm != (expected + kTolerance < now_)) ++tally_["excused by cases (b) to (e)"];
     // Case (f): the later failures have displaced the first from the record.
-    const bool is_displaced = starts_since_success_ >= StoredJob::kRecordLines / 2 && is_alarm &&
-                              earliest + kTolerance < now_;
+    const bool is_displaced = starts_since_success_ >= StoredJob::kRecordLines / 2 &&
+                              change_count_ > 0 && is_alarm && earliest + kTolerance < now_;
     if ((due < earliest || due > latest) && !is_displaced) {
       return fmt::format("due at {}, but expected {} (from {} to {})", test::format_utc(due),
                          test::format_utc(expected), test::format_utc(earliest),

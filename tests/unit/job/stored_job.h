@@ -8,6 +8,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <functional>
 #include <list>
 #include <map>
 #include <memory>
@@ -142,8 +143,10 @@ class StoredJob {
       if (line.starts.empty()) continue;
       store::StoredOccurrence& occurrence = record.occurrences.emplace_back();
       occurrence.id = line.id;
-      for (const Entry& entry : line.starts) occurrence.starts.push_back(entry.start());
-      if (copy.occurrence_ids.empty()) copy.occurrence_ids[line.starts[0].run->id()] = line.id;
+      for (const Entry& entry : line.starts) {
+        occurrence.starts.push_back(entry.start());
+        copy.occurrence_ids[entry.run->id()] = line.id;
+      }
     }
     copy.starts = job::recent_starts(record);
     copy.record.marks = parsed_marks_;
@@ -179,9 +182,22 @@ class StoredJob {
     std::vector<Entry> starts = {};
     bool is_archived = false;
 
-    bool has_schedule() const {
-      return std::ranges::any_of(
-          starts, [](const Entry& entry) { return !entry.run->details.schedule.empty(); });
+    /// The schedule of the latest start that has one; empty if none has.
+    std::string schedule() const {
+      for (const Entry& entry : starts) {
+        if (!entry.run->details.schedule.empty()) return entry.run->details.schedule;
+      }
+      return "";
+    }
+    bool has_schedule() const { return !schedule().empty(); }
+    bool has_scheduled_success() const {
+      return std::ranges::any_of(starts, [](const Entry& entry) {
+        return entry.start().state == core::Start::State::succeeded &&
+               !entry.run->details.schedule.empty();
+      });
+    }
+    bool has_success_for_time() const {
+      return id.find('T') != std::string::npos && std::ranges::any_of(starts, &Entry::is_success);
     }
   };
   struct Mark {
@@ -289,12 +305,30 @@ class StoredJob {
     line.is_archived = true;
     std::erase_if(line.starts, is_same_run);
     line.starts.insert(line.starts.begin(), entry);
-    // Lines beyond the limit are dropped if they are archived, except the latest with a schedule.
-    const auto scheduled = std::ranges::find_if(lines_, &Line::has_schedule);
-    auto last = lines_.end();
-    for (std::size_t count = lines_.size(); count > kRecordLines; --count) {
-      --last;
-      if (last->is_archived && last != scheduled) last = lines_.erase(last);
+    drop_old_lines();
+  }
+
+  /// Drops the archived lines beyond the limit, unless the due time depends on them.
+  void drop_old_lines() {
+    if (lines_.size() <= kRecordLines) return;
+    const auto last_schedule = std::ranges::find_if(lines_, &Line::has_schedule);
+    const auto last_success = std::ranges::find_if(lines_, &Line::has_scheduled_success);
+    const auto last_time = std::ranges::find_if(lines_, &Line::has_success_for_time);
+
+    auto line = std::next(lines_.begin(), kRecordLines);
+    bool precedes_success =
+        std::any_of(lines_.begin(), line, std::mem_fn(&Line::has_scheduled_success));
+    while (line != lines_.end()) {
+      const auto has_same_schedule = [&line](const Line& older) {
+        return std::ranges::any_of(older.starts, [&line](const Entry& entry) {
+          return entry.run->details.schedule == line->schedule();
+        });
+      };
+      const bool is_first = line->has_schedule() && !precedes_success &&
+                            std::none_of(std::next(line), lines_.end(), has_same_schedule);
+      const bool is_last = line == last_schedule || line == last_success || line == last_time;
+      precedes_success = precedes_success || line == last_success;
+      line = !line->is_archived || is_first || is_last ? std::next(line) : lines_.erase(line);
     }
   }
 

@@ -30,6 +30,31 @@ constexpr std::pair<const char*, const char*> kTransitions[] = {
     {"EST5EDT,M3.2.0,M11.1.0", "2027-11-07T06:00"},
 };
 
+TEST_CASE("the ID of a scheduled time leads back to that time, also around a transition") {
+  for (const auto& [zone, transition] : kTransitions) {
+    // The ID of a day that was skipped as a whole is not found.
+    if (std::string(zone) == "Pacific/Apia") continue;
+    for (const char* const text : {"30 2 * * *", "*/30 0-3 * * *", "15 * * * *"}) {
+      const Timetable times = Timetable::parse(text, zone, DstRule::cron).value();
+      const WallTime at = from_unix(test::parse_utc(transition));
+      for (WallTime time = times.first_after(at - 50h); time < at + 50h;
+           time = times.first_after(time)) {
+        const std::string id =
+            current_occurrence(parse_cron(text).value(), shared_zone(zone).value(), time).id;
+        CAPTURE(id);
+        CHECK(times.time_of(id) == time);
+      }
+    }
+  }
+}
+
+TEST_CASE("other IDs have no scheduled time") {
+  const Timetable times = Timetable::parse("30 2 * * *", "Europe/Berlin", DstRule::cron).value();
+  for (const char* const id : {"", "v1", "2027-01-05", "2027-01-05T02:31", "2027-01-05T02:30Z",
+                               "2027-01-05T02:30:00", "2027-02-31T02:30", "0000-01-01T02:30"})
+    CHECK_FALSE(times.time_of(id));
+}
+
 TEST_CASE("a shared zone changes its offset in the same second as the zone of a host") {
   for (const auto& transition : kTransitions) {
     CAPTURE(std::string(transition.first));

@@ -78,8 +78,25 @@ local function write_archive(text)
   return is_error(reply) and reply or redis.pcall('SET', ARCHIVE_KEY, text)
 end
 
-local function has_schedule(starts)
-  return starts:find(' [schedule=', 1, true) ~= nil
+local SCHEDULED = ' %[schedule=[^;]*;'
+local SCHEDULED_SUCCESS = '\tsuccess [^\t\n]* %[schedule='
+-- With --once-for, a run can have the ID of a scheduled time.
+local SUCCESS_WITH_TIME = '\n%d+%-%d%d%-%d%dT%d%d:%d%d[^\n]*\tsuccess '
+
+-- Whether the due time depends on `line`, as the last one with a schedule or a scheduled success.
+-- `newer` has the lines before it.
+local function is_last_scheduled(line, newer)
+  for _, pattern in ipairs({SCHEDULED, SCHEDULED_SUCCESS, SUCCESS_WITH_TIME}) do
+    if ('\n' .. line):find(pattern) and not newer:find(pattern) then return true end
+  end
+  return false
+end
+
+-- Whether `line` has the first start under a schedule, and the job has not succeeded since. The job
+-- is then due from that start. `older` has the lines after it.
+local function is_first_scheduled(line, newer, older)
+  local schedule = line:match(SCHEDULED)
+  return schedule and not older:find(schedule, 1, true) and not newer:find(SCHEDULED_SUCCESS)
 end
 
 -- Adds START to `stored`, a valid result of read_occurrence(), and writes it. Returns the error of
@@ -88,16 +105,17 @@ local function record_start(stored)
   stored.starts = merge_start(stored.starts, START)
 
   local recent, rest = make_room(stored.record, MAX_OCCURRENCES)
-  local lines = {header, OCCURRENCE, stored.archive and archived or '', stored.starts, '\n', recent}
+  local starts = (stored.archive and archived or '') .. stored.starts
+  local record = header .. OCCURRENCE .. starts .. '\n' .. recent
   local room, evicted = MAX_UNARCHIVED, ''
-  -- The latest line with a schedule is kept, because --overdue would otherwise omit the job.
-  local needs_schedule = not has_schedule(stored.starts) and not has_schedule(recent)
-  for line, first_start in rest:gmatch('([^\t\n]*(\t?[^\t\n]*)[^\n]*\n)') do
-    if needs_schedule and has_schedule(line) then
-      needs_schedule = false
-      lines[#lines + 1] = line
+  for line, first_start, after in rest:gmatch('([^\t\n]*(\t?[^\t\n]*)[^\n]*\n)()') do
+    if is_last_scheduled(line, record) then
+      record = record .. line
     elseif first_start ~= archived then
-      if room > 0 then lines[#lines + 1] = line else evicted = line end
+      if room > 0 then record = record .. line else evicted = line end
+      room = room - 1
+    elseif room > 0 and is_first_scheduled(line, record, rest:sub(after)) then
+      record = record .. line
       room = room - 1
     end
   end
@@ -110,7 +128,7 @@ local function record_start(stored)
     if is_error(reply) then return reply end
   end
 
-  local reply = write_record(table.concat(lines))
+  local reply = write_record(record)
   return is_error(reply) and reply or evicted
 end
 
