@@ -100,7 +100,7 @@ void apply_schedule(Settings& settings, const std::string& text, config::GetEnv 
 
   config::LockConfig& lock = settings.lock;
   const bool uses_tz = or_empty(cron_tz).empty() && get_env("TZ") != nullptr;
-  if (settings.action == config::Action::run && uses_tz && !lock.occurrence.may_poll)
+  if (settings.action == config::Action::run && uses_tz && !lock.occurrence.may_poll())
     reject_start_in_system_zone(expression, zone, current, now);
 
   lock.occurrence.id = current.id;
@@ -141,7 +141,7 @@ void resolve_occurrence(Settings& settings, config::GetEnv get_env, WallTime now
 
   occurrence.max_starts = settings.attempts.value_or(settings.schedule ? 1 : 0);
   occurrence.max_delay = settings.max_delay.value_or(Duration::infinite());
-  occurrence.may_poll = settings.max_delay || occurrence.max_starts != 1;
+  occurrence.has_max_delay = settings.max_delay.has_value();
   if (settings.schedule) apply_schedule(settings, *settings.schedule, get_env, now);
   if (!settings.schedule && settings.action == run) reject_constant_id(occurrence.id);
 }

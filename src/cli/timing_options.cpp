@@ -14,7 +14,7 @@
 namespace redlock::cli {
 namespace {
 
-/// With less time for retries than this, a long lease of a dead holder could outlast them.
+/// With a shorter --max-delay, the long lease of a dead holder could outlast the time for retries.
 constexpr Duration kLongRetryWindow = Duration::seconds(3600);
 
 /// Returns `timing` with the timeouts that the user has chosen.
@@ -37,7 +37,7 @@ bool defaults_to_auto(const Settings& settings) {
   if (settings.min_uptime > Duration()) return false;
 
   const bool has_retries = settings.schedule && settings.lock.occurrence.max_starts != 1;
-  return !has_retries || settings.max_delay.value_or(settings.lock.wait) >= kLongRetryWindow;
+  return !has_retries || settings.lock.occurrence.max_delay >= kLongRetryWindow;
 }
 
 /// The TTL that `auto` selects on one server: by the schedule, or else that of an outer run.
@@ -117,7 +117,7 @@ void resolve_timing(Settings& settings, config::GetEnv get_env) {
   const Duration default_uptime = settings.servers.urls.size() >= 3 ? lock.timing.ttl : Duration();
   lock.min_uptime = settings.min_uptime.value_or(default_uptime);
   settings.tree.kill_after_given = settings.kill_after.has_value();
-  settings.inspect.waits_for_all = settings.connect_timeout.has_value();
+  settings.inspect.outage_wait = settings.connect_timeout.value_or(Duration::infinite());
 
   check_timing(settings);
 }

@@ -1,5 +1,5 @@
-// Decides how long a run waits, from -w, --connect-timeout, --schedule, --max-delay and --on-error.
-// "Unavailable servers" in redlock-run(1) has the same rules as a table.
+// Decides how long a run waits, from -w, -n, --connect-timeout, --schedule, --max-delay and
+// --on-error. "Unavailable servers" in redlock-run(1) has the same rules as a table.
 #include <algorithm>
 
 #include "base/wall_time.h"
@@ -12,8 +12,8 @@ namespace {
 using core::WaitLimit;
 using Source = WaitLimit::Source;
 
-/// By default, a scheduled run retries until this long after its scheduled time. That covers a
-/// reboot or a failover, and is well within the default tolerance of --overdue.
+/// By default, a scheduled run retries for this long. That covers a reboot or a failover, and is
+/// well within the default tolerance of --overdue.
 constexpr Duration kScheduledOutageLimit = Duration::seconds(5LL * 60);
 /// --on-error run stops waiting this long before --max-delay, or halfway if that is later. The rest
 /// is needed to end the last attempt and to start COMMAND.
@@ -27,9 +27,12 @@ core::WaitLimits scheduled_limits(const Settings& settings, core::WaitLimits lim
   const Duration until_next = to_duration(times.next_due - now);
   limits.lock = std::min(limits.lock, {until_next, Source::next_occurrence});
 
-  // Do not wait if --on-error has a fallback.
-  if (lock.on_error == config::OnError::fail && !settings.connect_timeout)
-    limits.outage = {until_due + kScheduledOutageLimit, Source::schedule};
+  // Do not wait if --on-error has a fallback. With several attempts, count from the scheduled time,
+  // or polls would pile up during an outage, and then use all attempts at once.
+  if (lock.on_error == config::OnError::fail && !settings.connect_timeout) {
+    const Duration until_begin = lock.occurrence.max_starts == 1 ? Duration() : until_due;
+    limits.outage = {until_begin + kScheduledOutageLimit, Source::schedule};
+  }
 
   // After `useful`, COMMAND could not start any more, or a run for the next occurrence may have.
   WaitLimit useful(until_next - to_duration(schedule::kLookAhead), Source::next_occurrence);
@@ -39,6 +42,11 @@ core::WaitLimits scheduled_limits(const Settings& settings, core::WaitLimits lim
       limits.fallback = {std::max(until_late - kFallbackLead, until_late / 2), Source::max_delay};
   }
   limits.outage = std::min(limits.outage, useful);
+
+  // -n and -w 0 forbid any wait for a holder.
+  const bool has_option = std::max(settings.wait_origin, settings.nonblock_origin) != Origin::none;
+  if (!has_option || lock.wait > Duration()) limits.expiry = useful;
+  limits.is_polled = lock.occurrence.has_max_delay && lock.wait == Duration();
 
   // Even healthy servers may need the default timeout to tell whether the occurrence is done.
   const WaitLimit least(core::kDefaultConnectTimeout, Source::none);

@@ -72,13 +72,14 @@ struct OccurrenceConfig {
   Duration max_delay = Duration::infinite();
   /// The schedule and the times of the occurrence; set only by --schedule.
   store::StartDetails details = {};
-  /// The scheduler may start the job more often than it is due: --max-delay is given, even as inf,
-  /// or --attempts is not 1.
-  bool may_poll = false;
+  /// --max-delay is given, even as inf. That declares that the job is polled.
+  bool has_max_delay = false;
   /// Set if now is a scheduled time for schedulers that accept either day field, but not cron(8).
   std::optional<schedule::EitherDayTime> either_day_time = {};
 
   bool exists() const { return !id.empty(); }
+  /// Whether the scheduler may start the job more often than it is due.
+  bool may_poll() const { return has_max_delay || max_starts != 1; }
   /// The time from `now` to the end of --max-delay; negative after that.
   Duration until_late(WallTimeMs now) const {
     return max_delay.is_infinite() ? max_delay : to_duration(details.due - now) + max_delay;
@@ -174,9 +175,8 @@ struct InspectConfig {
   std::optional<Duration> overdue;
   /// With `within` or `overdue`: a problem is printed again only after this time. May be infinite.
   std::optional<Duration> remind;
-  /// With `remind`: the check waits for every server, not only for a quorum. Set by an explicit
-  /// --connect-timeout.
-  bool waits_for_all = false;
+  /// With `remind`: an explicit --connect-timeout, which shortens the wait for the servers.
+  Duration outage_wait = Duration::infinite();
   /// --metrics-file on the command line, as an absolute path; empty if it was not given.
   std::string metrics_file;
   /// The value of --pause; may be infinite.

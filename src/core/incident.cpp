@@ -17,11 +17,4 @@ std::optional<Start> unfinished_last_attempt(const Lease& lease, const Verdict& 
   return starts.front();
 }
 
-bool has_failed_last_attempt(const Lease& lease, const Verdict& verdict) {
-  if (verdict.ending != Ending::command_exited || verdict.is_success()) return false;
-
-  const std::size_t limit = lease.config().max_starts;
-  return is_routine(verdict) && limit != 0 && lease.other_starts().size() + 1 >= limit;
-}
-
 }  // namespace redlock::core

@@ -20,9 +20,6 @@ bool is_dropped(const Lease& lease, const Verdict& verdict);
 /// The last start of an occurrence that has used up --attempts, if that start has no result.
 std::optional<Start> unfinished_last_attempt(const Lease& lease, const Verdict& verdict);
 
-/// Whether COMMAND has failed in the last of --attempts, with a result that is_routine().
-bool has_failed_last_attempt(const Lease& lease, const Verdict& verdict);
-
 /// Each run that observes an incident offers itself as the `candidate` to the servers, which reply
 /// with the first run that has done so. `replies` has nullopt where a request was sent but has
 /// failed, which counts as a vote for `candidate`, because it may have been executed. `servers`

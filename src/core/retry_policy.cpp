@@ -123,6 +123,7 @@ void RetryPolicy::on_failure(const LeaseContext& context, const FailedAttempt& f
 NextStep RetryPolicy::decide(const LeaseContext& context, const AttemptReplies& replies,
                              const HolderEvidence& evidence, const OccurrenceProgress& occurrence,
                              bool sees_free_slot) {
+  awaits_expiry_ = false;
   // Check for a success of the occurrence again, because a reply may have arrived in the rollback.
   if (occurrence.result() && refusal_ != Refusal::misconfigured) refusal_ = Refusal::already_done;
   if (is_definite(refusal_)) return refusal_;
@@ -156,6 +157,11 @@ NextStep RetryPolicy::decide(const LeaseContext& context, const AttemptReplies& 
 
   const Refusal why = evidence.conclude(context, replies, refusal_, give_up_at_);
   const bool is_conclusive = why == Refusal::held && !awaits_start;
+  if (is_conclusive && outlasts_holder(context, evidence, starts)) {
+    await_expiry(context, *evidence.unrenewed_lease());
+    return BackOff{};
+  }
+
   const bool may_continue = (waits_ || may_retry()) && context.now < outage_deadline_;
   if (is_conclusive || !may_continue) return why;
 
@@ -164,6 +170,39 @@ NextStep RetryPolicy::decide(const LeaseContext& context, const AttemptReplies& 
   waits_ = false;
   give_up_at_ = std::max(give_up_at_, outage_deadline_ + kLastAttemptGrace);
   return RetryNow{};
+}
+
+/// Whether the holder seems to be dead, and this run could start COMMAND when its lease ends.
+bool RetryPolicy::outlasts_holder(const LeaseContext& context, const HolderEvidence& evidence,
+                                  const Starts& starts) const {
+  const LeaseConfig& config = context.config;
+  const std::optional<LeaseEnd>& lease = evidence.unrenewed_lease();
+  if (!lease || lease->latest >= config.limits.expiry.end(began_at_)) return false;
+  if (context.now >= last_attempt_after(context, *lease)) return false;
+
+  // A lease that now ends later has been renewed, so its holder merely has a shorter TTL.
+  if (lease->earliest > first_expiry_ + config.timing.drift()) return false;
+
+  const bool has_start_left = config.max_starts == 0 || starts.size() < config.max_starts;
+  return has_start_left && !(config.limits.is_polled && evidence.is_among(starts));
+}
+
+/// After the end of `lease`, a run has the usual time for an answer.
+TimePoint RetryPolicy::last_attempt_after(const LeaseContext& context,
+                                          const LeaseEnd& lease) const {
+  const WaitLimits& limits = context.config.limits;
+  return std::min(limits.answer.end(lease.latest), limits.expiry.end(began_at_));
+}
+
+/// Continues as a run without --wait, which also retries unavailable servers meanwhile.
+void RetryPolicy::await_expiry(const LeaseContext& context, const LeaseEnd& lease) {
+  awaits_expiry_ = true;
+  if (first_expiry_.is_never()) first_expiry_ = lease.latest;
+
+  waits_ = false;
+  outage_deadline_ = std::max(outage_deadline_, last_attempt_after(context, lease));
+  retry_by_ = outage_deadline_;
+  give_up_at_ = std::max(give_up_at_, outage_deadline_ + kLastAttemptGrace);
 }
 
 void RetryPolicy::record_outage() {
@@ -200,7 +239,7 @@ bool RetryPolicy::breaks_tie(const LeaseContext& context, const HolderEvidence& 
 Duration RetryPolicy::next_poll_interval(const LeaseContext& context, const AttemptReplies& replies,
                                          const OwnKeys& keys, const HolderEvidence& evidence) {
   Duration backoff = delay_.next(context.random);
-  if (!waits_ && backoff > kMaxQuickBackoff)
+  if (!waits_ && !awaits_expiry_ && backoff > kMaxQuickBackoff)
     backoff = random_between(context.random, kMaxQuickBackoff / 2, kMaxQuickBackoff);
 
   if (!breaks_tie(context, evidence)) {

@@ -59,6 +59,8 @@ class RetryPolicy {
   Duration vote_duration() const { return vote_duration_; }
   /// Whether the run waits for another holder (--wait).
   bool waits() const { return waits_; }
+  /// Whether the last decision was to wait, without or beyond --wait, for a dead holder's lease.
+  bool awaits_expiry() const { return awaits_expiry_; }
   /// When the current attempt is aborted, and decide() may end the run.
   TimePoint give_up_at() const;
   /// The latest time at which the backoff ends.
@@ -79,6 +81,10 @@ class RetryPolicy {
  private:
   bool may_retry() const { return retry_by_.has_value(); }
   void record_outage();
+  bool outlasts_holder(const LeaseContext& context, const HolderEvidence& evidence,
+                       const Starts& starts) const;
+  TimePoint last_attempt_after(const LeaseContext& context, const LeaseEnd& lease) const;
+  void await_expiry(const LeaseContext& context, const LeaseEnd& lease);
   bool takes_fallback(const LeaseContext& context, const AttemptReplies& replies,
                       const HolderEvidence& evidence) const;
   bool breaks_tie(const LeaseContext& context, const HolderEvidence& evidence) const;
@@ -105,6 +111,9 @@ class RetryPolicy {
   bool has_seen_outage_ = false;
   /// When the first attempt after the last outage has failed; never() until then.
   TimePoint recovered_at_ = TimePoint::never();
+  bool awaits_expiry_ = false;
+  /// LeaseEnd::latest of a dead holder, as of when the run has begun to wait for it.
+  TimePoint first_expiry_ = TimePoint::never();
 };
 
 }  // namespace redlock::core

@@ -60,6 +60,11 @@ struct WaitLimits {
   /// If the servers are still unavailable after this time, and COMMAND may start without the lock
   /// (--on-error run), the run gives up in spite of the other limits.
   WaitLimit fallback = WaitLimit::unlimited();
+  /// If the holder has missed a renewal, and its lease ends within this time, the run waits for
+  /// that, even after `lock`.
+  WaitLimit expiry = {};
+  /// A later run retries the occurrence, so `expiry` does not apply to an earlier start of it.
+  bool is_polled = false;
 
   /// How long the run keeps trying if its servers stay unavailable.
   constexpr WaitLimit for_servers() const {

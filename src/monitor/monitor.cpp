@@ -70,8 +70,9 @@ void print_alerts(const std::vector<Alert>& alerts, Log& log) {
 }  // namespace
 
 int check_jobs(const config::Config& config, client::BatchClient& client, Log& log) {
+  // On a terminal, --remind neither waits nor stores anything, which would suppress the next mail.
   std::optional<OutageWait> wait;
-  if (config.inspect.remind) wait.emplace(config, client);
+  if (config.inspect.remind && !is_on_terminal()) wait.emplace(config, client);
 
   // Read the jobs, and evaluate each as it arrives. After an outage, only the last reading counts.
   std::optional<Reading> reading;
@@ -83,9 +84,8 @@ int check_jobs(const config::Config& config, client::BatchClient& client, Log& l
   metrics.add_problems(listing.problems);
   std::vector<Alert> alerts = evaluation.finish(listing);
 
-  // Filter. On a terminal, nothing is stored, because that would suppress the next mail.
-  if (wait && !is_on_terminal())
-    mark_repeats(config, client, *wait, listing, evaluation.job_count(), alerts);
+  // Filter.
+  if (wait) mark_repeats(config, client, *wait, listing, evaluation.job_count(), alerts);
 
   // Print.
   if (config.output.json) print_objects(config, objects);

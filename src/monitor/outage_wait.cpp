@@ -11,7 +11,7 @@
 namespace redlock::monitor {
 namespace {
 
-/// A longer outage is reported even if --connect-timeout is longer, so that checks do not pile up.
+/// This covers a reboot. A longer --connect-timeout has no effect, so that checks do not pile up.
 constexpr Duration kMaxOutageWait = Duration::seconds(300);
 /// The delay between two tries grows with the outage, to spare a server that has just returned.
 constexpr Duration kMinRetryDelay = Duration::seconds(1);
@@ -23,25 +23,20 @@ OutageWait::OutageWait(const config::Config& config, client::BatchClient& client
     : config_(config),
       client_(client),
       started_(os::boot_now()),
-      deadline_(started_ + std::min(config.lock.timing.connect_timeout, kMaxOutageWait)) {
+      deadline_(started_ + std::min(config.inspect.outage_wait, kMaxOutageWait)) {
   set_timeout(deadline_ - started_);
 }
 
 bool OutageWait::before_reading_again(const job::Problems& problems) {
   std::set<std::size_t> missing = job::failed_servers(problems, client::is_outage);
-  if (can_do_without(missing) || !sleep()) return false;
+  if (missing.empty() || !sleep()) return false;
 
   // At the deadline, the jobs are read again in any case, because the first reading is outdated.
   while (os::boot_now() < deadline_) {
     missing = poll(missing);
-    if (can_do_without(missing) || !sleep()) break;
+    if (missing.empty() || !sleep()) break;
   }
   return true;
-}
-
-bool OutageWait::can_do_without(const std::set<std::size_t>& missing) const {
-  if (config_.inspect.waits_for_all) return missing.empty();
-  return missing.size() < job::blocking_count(config_.servers.urls.size());
 }
 
 /// Reads one key, and returns those of the `missing` servers that are still missing. In a cluster,
@@ -63,7 +58,6 @@ std::set<std::size_t> OutageWait::poll(const std::set<std::size_t>& missing) {
 }
 
 bool OutageWait::before_voting_again(const std::vector<client::NoticeVote>& votes) {
-  if (!config_.inspect.waits_for_all) return false;
   if (std::ranges::none_of(votes, &client::NoticeVote::has_outage)) return false;
   return sleep();
 }

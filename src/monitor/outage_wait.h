@@ -13,8 +13,7 @@
 
 namespace redlock::monitor {
 
-/// With an explicit --connect-timeout, the check waits for every server. By default it waits only
-/// until it can read a quorum, so that one dead server does not delay every check.
+/// The check waits for every server, because it would report even one that a quorum can do without.
 class OutageWait {
  public:
   /// Starts the time, and sets the timeout of `client`. Both arguments must outlive this object.
@@ -26,7 +25,6 @@ class OutageWait {
   bool before_voting_again(const std::vector<client::NoticeVote>& votes);
 
  private:
-  bool can_do_without(const std::set<std::size_t>& missing) const;
   std::set<std::size_t> poll(const std::set<std::size_t>& missing);
   bool sleep();
   void set_timeout(Duration remaining);

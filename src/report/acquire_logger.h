@@ -50,6 +50,7 @@ class AcquireLogger {
   bool may_have_left_lock() const;
 
   void log_outage(TimePoint now);
+  void log_wait(const std::string& text);
   void warn_about_long_wait();
   void log_ignored_options();
   void log_acquired(const core::Granted& granted, TimePoint now);
@@ -72,6 +73,7 @@ class AcquireLogger {
   std::optional<TimePoint> granted_at_;
   bool start_declined_ = false;
   bool outage_logged_ = false;
+  bool expiry_logged_ = false;
   bool polling_logged_ = false;
   bool zone_checked_ = false;
 

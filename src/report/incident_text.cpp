@@ -58,12 +58,19 @@ std::string late_text(const config::OccurrenceConfig& occurrence, std::size_t st
   return skipped_text(occurrence, reason);
 }
 
-std::string failed_text(std::string_view id, int status) {
+std::string failed_text(const config::OccurrenceConfig& occurrence, int status, Retries retries) {
+  std::string outlook = "no attempt is left";
+  if (retries == Retries::expected) outlook = "another run may retry it";
+  if (retries == Retries::not_expected) {
+    outlook = "no run is waiting to retry it";
+    if (!occurrence.details.schedule.empty())
+      outlook += "; a retry needs -w on another host, or a later start";
+  }
+
   return fmt::format(
-      "{} has failed: COMMAND exited with status {}, and no attempt is left; -q reports this at "
-      "most "
-      "every 12 hours, so see --history for other failures",
-      render::occurrence_name(id), status);
+      "{} has failed: COMMAND exited with status {}, and {}; -q reports this at most every 12 "
+      "hours, so see --history for other failures",
+      render::occurrence_name(occurrence.id), status, outlook);
 }
 
 std::string other_schedule_text(const config::OccurrenceConfig& occurrence,

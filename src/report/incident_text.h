@@ -19,8 +19,15 @@ std::string blocked_text(const config::LockConfig& lock, const core::Lease& leas
 std::string paused_text(const config::LockConfig& lock, const core::Lease& lease, TimePoint now);
 /// The occurrence, which already has this many `starts`, was skipped because of --max-delay.
 std::string late_text(const config::OccurrenceConfig& occurrence, std::size_t starts);
-/// COMMAND has exited with `status` in the last attempt for the occurrence `id`.
-std::string failed_text(std::string_view id, int status);
+
+/// What follows a failed attempt.
+enum class Retries {
+  expected,      ///< a run waits, or the job is polled
+  not_expected,  ///< --attempts would allow one
+  used_up,
+};
+/// COMMAND has exited with `status` in an attempt for the occurrence.
+std::string failed_text(const config::OccurrenceConfig& occurrence, int status, Retries retries);
 
 /// The occurrence was skipped because of `start`, which has a different schedule.
 std::string other_schedule_text(const config::OccurrenceConfig& occurrence,

@@ -85,7 +85,9 @@ ServiceManager::ServiceManager(const config::Config& config, const core::Run& ru
       socket_(socket_of(config.tree, get_env)),
       name_(printable(config.lock.name.get())),
       stop_time_(config.lock.timing.kill_after + config.lock.timing.kill_margin),
-      waits_(!config.lock.limits.lock.is_none() || !config.lock.limits.outage.is_none()),
+      waits_(
+          !std::max({config.lock.limits.lock, config.lock.limits.outage, config.lock.limits.expiry})
+               .is_none()),
       outlives_lease_(config.lock.on_lost == config::OnLost::warn),
       watchdog_(socket_.exists() ? watchdog_of(get_env) : Duration()) {}
 

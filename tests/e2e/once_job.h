@@ -34,8 +34,11 @@ class OnceJob {
 
   /// A run of the lock "job" whose COMMAND logs its occurrence and then executes `script`.
   Launch launch(const Args& options, const std::string& script = "true") const {
-    return redlock(servers_).args(options).args(
-        {"job", "sh", "-c", kLogStart + script, dir_.path()});
+    return redlock(servers_).args(options).args(operands(script));
+  }
+  /// The NAME and COMMAND of such a run.
+  Args operands(const std::string& script) const {
+    return {"job", "sh", "-c", kLogStart + script, dir_.path()};
   }
   ProcessResult run(const std::string& id, const std::string& script = "true") const {
     return launch({"--once-for", id}, script).run();

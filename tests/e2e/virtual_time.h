@@ -1,6 +1,7 @@
 // Lets a test skip hours or months: the clocks of all programs and the TTLs of all keys advance.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <ctime>
 #include <nlohmann/json.hpp>
@@ -67,10 +68,12 @@ class VirtualTime {
   /// The host name of the following launches.
   std::string host = "web1";
 
-  /// `program` with `args` at the current time, in UTC.
+  /// `program` with `args` at the current time, in UTC. A check with --remind skips the minutes for
+  /// which it waits for a server.
   Launch launch(const Args& args, const std::string& program = binary()) const {
-    return Launch({program})
-        .args(options_)
+    Launch launch({program});
+    if (std::ranges::count(args, "--remind") > 0) launch.env("RR_SKIP_SLEEP", "1");
+    return launch.args(options_)
         .args(args)
         .env("TZ", "UTC")
         .env("LD_PRELOAD", RR_CLOCK_AHEAD " " RR_HOST_NAME)

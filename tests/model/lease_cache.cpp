@@ -80,7 +80,7 @@ core::Release release_of(Exit exit) {
   return {.limit = kReleaseTimeout, .end = end};
 }
 
-core::Outcome outcome_of(const Input& input) {
+core::Outcome outcome_of(const Input& input, const core::LeaseConfig& config) {
   core::Outcome outcome;
   outcome.reply_code = static_cast<core::ReplyCode>(input.reply_code);
   outcome.fence = FencingToken(input.number);
@@ -88,6 +88,12 @@ core::Outcome outcome_of(const Input& input) {
   outcome.holder.remaining = Duration::nanoseconds(input.remaining);
   if (input.holder != 0) outcome.holder.id = std::to_string(input.holder);
   if (input.has_starts != 0) outcome.starts = starts_of(input.starts);
+
+  // Every holder counts as old enough to have missed a renewal, so only its TTL decides that.
+  if (input.holder != 0 && !config.limits.expiry.is_none()) {
+    outcome.holder.is_running = true;
+    outcome.previous_run = {.id = outcome.holder.id, .age = Duration::seconds(60)};
+  }
   return outcome;
 }
 
@@ -152,7 +158,7 @@ core::LeaseInput LeaseCache::input_of(const core::Lease& lease, const Input& inp
       return core::ServerLink{node, input.up != 0};
     case Input::reply:
       return core::ServerReply{node, LeaseText::request(lease, input.node, input.to_release != 0),
-                               outcome_of(input)};
+                               outcome_of(input, lease.config())};
     case Input::release:
       return release_of(input.exit);
     case Input::try_again:

@@ -36,6 +36,8 @@ class LeaseText {
   static unsigned attempt(const core::Lease& lease) { return lease.context_.attempt.get(); }
   static std::uint64_t round(const core::Lease& lease) { return lease.current_.renewal.round_; }
   static core::Refusal refusal(const core::Lease& lease) { return lease.retry_.refusal(); }
+  /// The time since Begin.
+  static Duration waited(const core::Lease& lease) { return lease.now() - lease.retry_.began_at_; }
   static TimePoint now(const core::Lease& lease) { return lease.now(); }
 };
 

@@ -61,6 +61,35 @@ TEST_CASE("a keeper excludes a retry, in whatever order the servers get the two 
   }
 }
 
+/// Runs without -w, whose time for an answer is too short to outlast a dead holder.
+Rules with_dead_holder(std::size_t servers, std::uint32_t max_starts, std::uint8_t runs) {
+  Rules rules = for_occurrence(with_clocks(), servers, max_starts, runs);
+  rules.next_time = Duration::milliseconds(120);
+  rules.lease.limits = {.answer = {Duration::milliseconds(20), {}},
+                        .expiry = {rules.next_time, {}}};
+  rules.attempts = 3;
+  rules.crashes = 1;
+  return rules;
+}
+
+TEST_CASE("a run that waits for a dead holder keeps the limits of starts and of its next time") {
+  for (const std::uint32_t max_starts : {1U, 2U}) {
+    Rules rules = with_dead_holder(1, max_starts, 3);
+    rules.delays = 1;
+    check_sound("Timed: one server, three runs and a dead holder", rules);
+  }
+  check_sound("Timed: a quorum and a dead holder", with_dead_holder(kNodes, 2, 2));
+}
+
+TEST_CASE("a run that ignores its next time waits beyond it for a dead holder") {
+  for (const std::size_t servers : {std::size_t{1}, std::size_t{kNodes}}) {
+    Rules rules = with_dead_holder(servers, 2, 2);
+    rules.lease.limits.expiry = {rules.next_time * 2, {}};
+    rules.properties = wait_limited;
+    check_caught("Injected bug: the wait for a dead holder is too long", rules);
+  }
+}
+
 TEST_CASE("a quorum limits an occurrence with any message order and expiry") {
   for (const std::uint32_t max_starts : {1U, 0U}) {
     const Rules rules = for_occurrence(without_clocks(), kNodes, max_starts, 2);

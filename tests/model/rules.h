@@ -33,8 +33,9 @@ enum Property : std::uint32_t {
   recorded_accurate = 1U << 16,   ///< Released::recorded implies that a quorum stored the result
   lost_vote_ignored = 1U << 17,   ///< no server ever counts a run that has not won a vote
   no_start_left = 1U << 18,       ///< after clean exits, only runs that started COMMAND count
+  wait_limited = 1U << 19,        ///< no attempt begins after Rules::next_time
 
-  every_property = (1U << 19) - 1,
+  every_property = (1U << 20) - 1,
   occurrence_properties = every_property & ~(success_final - 1),
 };
 
@@ -85,6 +86,9 @@ struct Rules {
   bool stops = false;
   /// With an occurrence: COMMAND may survive --max-run, so that a keeper takes over.
   bool survivors = false;
+  /// If positive, the runs have a schedule, whose next time is this long after their start. They
+  /// may then also begin shortly before a key expires.
+  Duration next_time = {};
   /// A run begins only after the previous one has ended, whose requests may still be in flight.
   bool sequential = false;
   std::vector<std::uint8_t> floors = {0};

@@ -89,6 +89,9 @@ std::optional<std::int32_t> World::next_deadline(const State& state) const {
   }
   for (const Site& site : state.sites) {
     at(site.server.remaining);
+    // A run that begins then finds a lease that ends just after, or well before, its next time.
+    for (const Duration lead : {rules_.next_time * 5 / 4, rules_.next_time / 2})
+      at(site.server.remaining - lead.ns());
     at(site.server.until_min_uptime);
   }
   if (next == kNever) return std::nullopt;

@@ -93,6 +93,10 @@ void World::observe_attempt(std::uint8_t index) {
   client.after_success = state_->history.recorded;
   client.other_running = rules_.timed && other.job == Job::running;
   clear_votes(index);
+
+  const Duration waited = LeaseText::waited(cache_.lease(client.lease));
+  if (rules_.next_time > Duration() && waited > rules_.next_time)
+    record_violation(wait_limited, "an attempt begins after the next scheduled time");
 }
 
 /// Counts the votes independently of the lease. A single server decides the vote by itself, so

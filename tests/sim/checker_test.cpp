@@ -51,6 +51,19 @@ Plan fault_free_plan(std::size_t servers) {
   return plan;
 }
 
+TEST_CASE("the checks detect a wait for a dead holder that is missing or too long") {
+  Plan plan = fault_free_plan(1);
+  plan.timing.ttl = plan.timing.ttl * 5;
+  plan.fault_period = Duration::seconds(100);
+  plan.occurrences = {0, 0, 0, 0, 0, 0};
+  plan.runs_each = 8;
+  plan.deaths = plan.scheduled_runs = true;
+  CHECK(count_detections(plan, Check::missed_run,
+                         [](Plan& p) { p.broken.expiry_limit = Duration(); }) > 0);
+  CHECK(count_detections(plan, Check::wait,
+                         [](Plan& p) { p.broken.expiry_limit = Duration::seconds(60); }) > 0);
+}
+
 TEST_CASE("the exclusion check detects a quorum of only half the servers") {
   // Each host lists three of the four servers, so it treats two as a majority.
   Plan plan = fault_free_plan(4);

@@ -36,6 +36,7 @@ void Checks::after_step() {
   for (const auto& host : world_.hosts) {
     check_validity(*host);
     check_job(*host);
+    expiries.check_wait(*host);
   }
   check_progress();
 }
@@ -66,6 +67,7 @@ void Checks::on_run_end(const Host& host, const core::Verdict& verdict) {
   if (verdict.ending == core::Ending::held) check_held(host);
   occurrences.on_run_end(host, verdict);
   reports.on_run_end(host, verdict);
+  expiries.on_run_end(host, verdict);
   if (!survivors) check_leaked_keys(host);
 }
 
@@ -86,8 +88,8 @@ void Checks::check_loss(const Host& host) {
           host_name(host.index) + " loses its lease while a majority is healthy");
 }
 
-/// A run must end within its wait or connect timeout, or else its outage limit, plus the time for
-/// the last attempt.
+/// A run must end within its wait or connect timeout, or else its outage limit or, behind a dead
+/// holder, its next time, plus the time for the last attempt.
 void Checks::check_wait(const Host& host, const core::Verdict& verdict) {
   const bool gave_up = verdict.ending == core::Ending::held ||
                        verdict.ending == core::Ending::paused ||
@@ -105,6 +107,8 @@ void Checks::check_wait(const Host& host, const core::Verdict& verdict) {
   Duration limit =
       std::max(wait > Duration() ? wait : timing.connect_timeout, host.command().outage_limit) +
       Duration::milliseconds(450);
+  if (expiries.has_waited(host))
+    limit = std::max(limit, host.command().next_time * 101 / 100 + Duration::milliseconds(450));
   // The outage limit is long enough for the drift of the host's clock to matter.
   limit = limit + host.command().outage_limit / 100;
   // "Several servers" in redlock-run-servers(7) allows this additional time.

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "core/supervision.h"
+#include "sim/expiry_checks.h"
 #include "sim/occurrence_checks.h"
 #include "sim/report_checks.h"
 #include "sim/schedule.h"
@@ -72,7 +73,8 @@ struct Violation {
 
 class Checks {
  public:
-  explicit Checks(World& world) : occurrences(world), reports(world), stops(world), world_(world) {}
+  explicit Checks(World& world)
+      : occurrences(world), reports(world), stops(world), expiries(world), world_(world) {}
 
   const std::vector<Violation>& violations() const { return violations_; }
   /// Public for violations that only the test driver can detect.
@@ -105,6 +107,7 @@ class Checks {
   OccurrenceChecks occurrences;
   ReportChecks reports;
   StopChecks stops;
+  ExpiryChecks expiries;
 
  private:
   /// The state of one run on one server.

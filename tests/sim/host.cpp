@@ -58,7 +58,9 @@ void Host::begin(const Command& command) {
                   .limits = {.lock = {command.wait, Source::wait},
                              .outage = {command.outage_limit, Source::schedule},
                              .answer = {timing.connect_timeout, Source::connect_timeout},
-                             .fallback = {command.fallback, Source::max_delay}},
+                             .fallback = {command.fallback, Source::max_delay},
+                             .expiry = {command.next_time, Source::next_occurrence},
+                             .is_polled = command.is_polled},
                   .min_hold = world_.plan.min_hold,
                   .id = run_name(run_id_),
                   .once = !command.occurrence.empty(),
@@ -67,6 +69,8 @@ void Host::begin(const Command& command) {
   if (world_.plan.broken.gives_up_early) {
     config.lease.limits.answer = {Duration::milliseconds(100), Source::connect_timeout};
   }
+  if (world_.plan.broken.expiry_limit)
+    config.lease.limits.expiry = {*world_.plan.broken.expiry_limit, Source::next_occurrence};
   config.supervision.timing = timing;
   config.supervision.max_run = command.max_run;
   config.supervision.min_hold = world_.plan.min_hold;
@@ -302,6 +306,7 @@ void Host::send(const core::Send& out) {
     attempt_ = out.request.attempt;
     attempt_began_ = world_.schedule.now();
     world_.checks.occurrences.on_attempt(*this);
+    world_.checks.expiries.on_attempt(*this);
   }
   const Message message = message_of(out.request);
   ++world_.counts.requests;
@@ -342,6 +347,7 @@ void Host::kill_runner() {
   world_.record(index, "runner is killed");
   ++world_.counts.deaths;
   world_.checks.reports.on_runner_killed(*this);
+  world_.checks.expiries.on_runner_killed(*this);
   runner.end();
   if (!guard.exists()) return end_run();
   for (const auto& link : links) link->close();

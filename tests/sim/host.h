@@ -35,6 +35,9 @@ struct Command {
   Duration outage_limit = {};                ///< see core::WaitLimits::outage
   bool runs_unlocked = false;                ///< --on-error run
   Duration fallback = Duration::infinite();  ///< see core::WaitLimits::fallback
+  /// With --schedule and without -n: the time until the next scheduled time or --max-delay.
+  Duration next_time = {};
+  bool is_polled = false;  ///< see core::WaitLimits::is_polled
 };
 
 class Host {

@@ -131,6 +131,21 @@ Plan long_lease_plan_from_seed(std::uint64_t seed) {
   return plan;
 }
 
+Plan dead_holder_plan_from_seed(std::uint64_t seed) {
+  Plan plan = seed % 4 < 2 ? outage_plan_from_seed(seed / 2) : long_lease_plan_from_seed(seed / 2);
+  if (seed % 2 == 0) {
+    plan.slow_one_in = 0;
+    plan.crashes = plan.hangs = plan.resets = plan.partitions = plan.pauses = false;
+    plan.signals = plan.job_pauses = plan.clock_jumps = false;
+    plan.fault_period = plan.timing.ttl * 20;
+  }
+
+  plan.seed = seed;
+  plan.fault_scope = FaultScope::all;
+  plan.deaths = plan.scheduled_runs = true;
+  return plan;
+}
+
 Plan write_fault_plan_from_seed(std::uint64_t seed) {
   const bool has_slots = seed % 3 != 0;
   Plan plan = has_slots ? plan_from_seed(seed) : outage_plan_from_seed(seed);

@@ -99,7 +99,8 @@ struct Defects {
   bool notices_are_lost = false;        ///< every run is selected as the reporter
   bool notices_name_nobody = false;
   // Host defects.
-  bool gives_up_early = false;  ///< after 100 ms
+  bool gives_up_early = false;                ///< after 100 ms
+  std::optional<Duration> expiry_limit = {};  ///< replaces Command::next_time
   bool ignores_on_error = false;
   std::optional<core::Ending> unavailable_reported_as = {};
   bool guard_ignores_deadlines = false;
@@ -179,13 +180,14 @@ struct Plan {
   bool signals = false;     ///< runners receive SIGTERM
   /// They also receive HUP, and signals to their group. Jobs may handle TERM, and may have a child.
   bool stops = false;
-  bool clock_jumps = false;    ///< wall clocks jump
-  bool wait_timeouts = false;  ///< some runs have a wait timeout or do not wait
-  bool max_run = false;        ///< some runs use --max-run
-  bool job_pauses = false;     ///< --pause and --resume, which may miss servers
-  bool late_runs = false;      ///< some runs use --max-delay
-  bool outage_limits = false;  ///< most runs wait for their servers
-  bool write_faults = false;   ///< servers reply, but cannot grant the lock; see WriteFault
+  bool clock_jumps = false;     ///< wall clocks jump
+  bool wait_timeouts = false;   ///< some runs have a wait timeout or do not wait
+  bool max_run = false;         ///< some runs use --max-run
+  bool job_pauses = false;      ///< --pause and --resume, which may miss servers
+  bool late_runs = false;       ///< some runs use --max-delay
+  bool outage_limits = false;   ///< most runs wait for their servers
+  bool scheduled_runs = false;  ///< most runs wait for the lease of a dead holder
+  bool write_faults = false;    ///< servers reply, but cannot grant the lock; see WriteFault
 
   Defects broken;
 };
@@ -204,6 +206,8 @@ Plan late_plan_from_seed(std::uint64_t seed);
 Plan outage_plan_from_seed(std::uint64_t seed);
 /// The same on one server, with a TTL of up to 30 renewal intervals, as with --ttl auto.
 Plan long_lease_plan_from_seed(std::uint64_t seed);
+/// Runs with --schedule that meet dead holders. In half of these plans, that is the only fault.
+Plan dead_holder_plan_from_seed(std::uint64_t seed);
 /// A plan with write faults that can outlast the retries of a run, and with slots or occurrences.
 Plan write_fault_plan_from_seed(std::uint64_t seed);
 /// A busy fleet with slots, cooldowns, replicas and uneven latency. No server or link has a fault.

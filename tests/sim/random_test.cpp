@@ -42,6 +42,7 @@ void add(Counts& sum, const Counts& counts) {
   sum.stopped_attempts += counts.stopped_attempts;
   sum.awaited_children += counts.awaited_children;
   sum.keepers += counts.keepers;
+  sum.awaited_expiries += counts.awaited_expiries;
   sum.peak_requests = std::max(sum.peak_requests, counts.peak_requests);
   sum.peak_fault_free_requests =
       std::max(sum.peak_fault_free_requests, counts.peak_fault_free_requests);
@@ -105,6 +106,7 @@ void check_seeds(Plan (*plan_of)(std::uint64_t), std::uint64_t first, std::uint6
   }
   if (count >= 300 && plan_of == reporting_plan_from_seed) CHECK(sum.paused > 0);
   if (count >= 300 && plan_of == late_plan_from_seed) CHECK(sum.late > 0);
+  if (count >= 300 && sample.scheduled_runs) CHECK(sum.awaited_expiries > count / 10);
   if (count >= 300 && sample.stops) {
     CHECK(sum.stopped_attempts > 0);
     CHECK(sum.awaited_children > 0);
@@ -150,6 +152,10 @@ TEST_CASE("random simulation runs that wait for their servers satisfy all invari
 
 TEST_CASE("random simulation runs with a lease of many renewal intervals satisfy all invariants") {
   check_random_plans(long_lease_plan_from_seed, test::full_or_quick(1000U, 100U));
+}
+
+TEST_CASE("random simulation runs with a schedule wait for dead holders, and only for those") {
+  check_random_plans(dead_holder_plan_from_seed, test::full_or_quick(1500U, 100U));
 }
 
 TEST_CASE("random simulation runs on servers that refuse writes satisfy all invariants") {

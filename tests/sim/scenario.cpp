@@ -73,6 +73,8 @@ Command command_of(const Captured& c) {
       command.max_starts = static_cast<std::uint32_t>(m->numbers[0]);
     if (const auto m = match("waiting TIME", words, 0)) command.wait = m->times[0];
     if (const auto m = match("outage limit TIME", words, 0)) command.outage_limit = m->times[0];
+    if (const auto m = match("next time in TIME", words, 0)) command.next_time = m->times[0];
+    if (match("polled", words, 0)) command.is_polled = true;
     if (const auto m = match("at most TIME", words, 0)) command.max_run = m->times[0];
     if (const auto m = match("slow to start by TIME", words, 0))
       command.job.max_start_delay = m->times[0];

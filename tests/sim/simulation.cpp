@@ -59,6 +59,17 @@ Command busy_command(World& world) {
   return command;
 }
 
+/// No other limit of a scheduled run is later than its next time.
+void add_schedule(World& world, Command& command) {
+  Rng& rng = world.rng;
+  const Duration ttl = world.plan.timing.ttl;
+  const Duration next_time = rng.up_to(rng.one_in(3) ? ttl : ttl * 5);
+  command.next_time = std::clamp(command.late_in.value_or(next_time), Duration(), next_time);
+  command.wait = rng.one_in(3) ? rng.up_to(next_time) : Duration();
+  command.outage_limit = std::min(command.outage_limit, command.next_time);
+  command.is_polled = command.late_in && command.wait == Duration();
+}
+
 Command random_command(World& world) {
   Rng& rng = world.rng;
   const Plan& plan = world.plan;
@@ -79,6 +90,7 @@ Command random_command(World& world) {
     const Duration limit = rng.up_to(rng.one_in(2) ? ttl * 3 : ttl * 30);
     command.outage_limit = std::clamp(command.late_in.value_or(limit), Duration(), limit);
   }
+  if (plan.scheduled_runs && !command.occurrence.empty()) add_schedule(world, command);
   return command;
 }
 

@@ -38,6 +38,7 @@ struct Counts {
   std::uint64_t stopped_attempts = 0;  ///< jobs that have exited with 0, and count as killed
   std::uint64_t awaited_children = 0;
   std::uint64_t keepers = 0;
+  std::uint64_t awaited_expiries = 0;
   // The peak values observed by checks_rate.cpp.
   std::size_t peak_requests = 0;
   std::size_t peak_fault_free_requests = 0;

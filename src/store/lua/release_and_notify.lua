@@ -11,4 +11,5 @@ local SLOT = ARGV[4]
 
 --#include lib/notify.lua
 
-return release_and_notify()
+local reply = release_and_notify()
+return reply

@@ -48,8 +48,8 @@ class Site {
  public:
   /// The options and the NAME of each job.
   std::vector<Args> jobs{{"job"}, {"--schedule", "30 2 7 1 *", "nightly"}};
-  /// Replaces the five minutes for which the README's monitor waits for a missing server.
-  std::string monitor_timeout = "5m";
+  /// If set, shortens the five minutes for which the README's monitor waits for a missing server.
+  std::string monitor_timeout;
   /// The user is meant to have only certain locks, which decides between two pieces of advice.
   bool is_restricted = false;
   /// False if more than the ACL is wrong, so that the advice about it does not make all runs work.
@@ -219,7 +219,8 @@ class Site {
   }
 
   Args monitor() const {
-    const std::string line = replace_all(readme_block("--remind"), " 5m\n", " " + monitor_timeout);
+    std::string line = line_in(readme_block("--remind"), "--remind");
+    if (!monitor_timeout.empty()) line += " --connect-timeout " + monitor_timeout;
     const std::string_view program = "redlock-run ";
     const std::string options = line.substr(line.find(program) + program.size());
     const std::vector<std::string_view> words = split_words(options, " ");

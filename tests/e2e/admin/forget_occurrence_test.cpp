@@ -313,7 +313,7 @@ TEST_CASE("a refusal shows arguments that a shell passes to --forget unchanged, 
       CHECK_EXIT(Launch({"sh", "-c", script, binary(), server.url()}).run(), exit_with(0));
       const ProcessResult again = redlock(server, args).run();
       CHECK_EXIT(again, first.termination);
-      CHECK(again.err == "");
+      CHECK(again.err == first.err);
     }
   }
   const OnceJob job(server);

@@ -712,9 +712,9 @@ TEST_CASE("systemd timer: with retries, the units stay failed after the last att
   install_report(sandbox, "#!/bin/sh\necho attempt >> /srv/log\nexit 1\n");
   const std::string path = drop_in_path(kReportService, "schedule");
   const std::string retries = ExistingTimerRecipe().retries;
-  sandbox.write(
-      path, replace_all(sandbox.read(path), "--connect-timeout 5m", "-E 75 --attempts 3 -w 2h") +
-                retries.substr(retries.find("Restart=")));
+  sandbox.write(path, replace_all(sandbox.read(path), "--min-hold 0",
+                                  "--min-hold 0 -E 75 --attempts 3 -w 2h") +
+                          retries.substr(retries.find("Restart=")));
   set_report_zone(sandbox, NightlyZones(kTimerHour).first_night());
   check_failed_after_retries(sandbox, kReportService);
 }

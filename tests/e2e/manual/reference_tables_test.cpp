@@ -104,6 +104,8 @@ void perform(const std::string& event, const VirtualTime& time, std::list<Run>& 
   if (event == "no run") return;
   if (event == "run fails") {
     CHECK_EXIT(time.run({"--schedule", kNightly, "nightly", "false"}), exit_with(1));
+  } else if (event == "run succeeds") {
+    CHECK_EXIT(time.run({"--schedule", kNightly, "nightly", "true"}), exit_with(0));
   } else if (event == "run hangs") {
     const Words args{"--ttl", "10m", "--schedule", kNightly, "nightly", "-c", "echo on; sleep 600"};
     Run& run = hung_runs.emplace_back(time.launch(args).start());

@@ -1,4 +1,4 @@
-// A scheduled run reports the failure of its last attempt, and a try in a terminal takes no mail.
+// A run with an occurrence reports its failure, and a try in a terminal takes no mail.
 #include <doctest/doctest.h>
 
 #include <csignal>
@@ -53,25 +53,69 @@ TEST_CASE("a job that fails two times in three is reported every 12 hours, by on
   CHECK_FALSE(contains(time.run({"--history", "job"}).out, "skipped"));
 }
 
-TEST_CASE("only the last attempt of a scheduled run reports its failure") {
+/// What a run with -q prints for a job that fails.
+std::string report_of(const VirtualTime& time, const Args& options, const std::string& name) {
+  const ProcessResult result = time.run(Args{"-q"} + options + Args{name, "-c", "exit 3"});
+  CHECK_EXIT(result, exit_with(3));
+  return result.err;
+}
+
+TEST_CASE(
+    "a failure is final if nobody waits to retry it, and the report says what a retry needs") {
   RedisServer server;
-  const VirtualTime time(server);
-  const auto error_of = [&time](const Args& options, const std::string& name) {
-    const ProcessResult result = time.run(Args{"-q"} + options + Args{name, "-c", "exit 3"});
-    CHECK_EXIT(result, exit_with(3));
-    return result.err;
-  };
+  VirtualTime time(server);
+  const Args retried{"--schedule", "30 2 * * *", "--attempts", "2"};
+  check_one_mail({report_of(time, retried, "retried")},
+                 {phrase::kHasFailed + "3, and no run is waiting to retry it; a retry needs -w on "
+                                       "another host, or a later start; "});
+  CHECK(report_of(time, retried, "retried") == "");
+  CHECK(report_of(time, {}, "plain") == "");
 
-  const Args retried{"--schedule", kFiveMinutes, "--attempts", "2"};
-  CHECK(error_of(retried, "retried") == "");
-  CHECK(error_of(retried, "retried")
-            .starts_with("redlock-run: retried: occurrence '2030-01-07T02:30Z' " +
-                         phrase::kHasFailed));
-  CHECK(contains(error_of({"--schedule", kFiveMinutes}, "another"), phrase::kHasFailed));
+  std::vector<std::int64_t> mailed;
+  for (std::int64_t hour = 0; hour < 24; ++hour) {
+    time.advance_to(hour * (kHour + kMinute));
+    const std::string report = report_of(time, {"--once-for", "2030-01-07"}, "daily");
+    if (report.empty()) continue;
+    check_one_mail({report}, {"3, and no run is waiting to retry it; -q reports"});
+    mailed.push_back(hour);
+  }
+  CHECK(mailed == std::vector<std::int64_t>{0, 12});
+}
 
-  CHECK(error_of({"--schedule", kFiveMinutes, "--attempts", "inf"}, "endless") == "");
-  CHECK(error_of({"--once-for", "v1", "--attempts", "1"}, "migration") == "");
-  CHECK(error_of({}, "plain") == "");
+TEST_CASE("the recipe for retries reports a failure and the final one, night after night") {
+  for (const std::size_t servers : {1U, 3U}) {
+    CAPTURE(servers);
+    Quorum quorum(servers);
+    VirtualTime time = time_of(quorum);
+    const Args line{"--schedule", "30 2 * * *", "--attempts", "3", "-w", "2h"};
+    for (const std::int64_t night : {0, 1}) {
+      time.advance_to(night * kDay);
+      Pipe input;
+      Run first = start_job(time, line, input, "echo on; cat; exit 3");
+      REQUIRE(wait_until([&] { return quorum.count(kJobKey) == servers; }));
+      Run second = time.launch(line + Args{"-q", "job", "-c", "exit 3"}).start();
+      for (std::size_t i = 0; i < servers; ++i) {
+        // The waiter subscribes to its own channel, and to that of the occurrence.
+        second.run_until([&] { return quorum[i].info("stats", "pubsub_channels") == "2"; });
+      }
+
+      input.writer.reset();
+      check_one_mail({first.wait().err}, {phrase::kHasFailed + "3, and another run may retry it"});
+      check_one_mail({second.wait().err}, {"3, and no run is waiting to retry it"});
+    }
+  }
+}
+
+TEST_CASE("the failures that a poll repairs do not hide a final one") {
+  RedisServer server;
+  VirtualTime time(server);
+  const Args polled{"--schedule", "30 * * * *", "--attempts", "2", "--max-delay", "inf"};
+  check_one_mail({report_of(time, polled, "job")}, {"another run may retry it"});
+  CHECK(time.run(polled + Args{"-q", "job", "true"}).err == "");
+
+  time.advance_to(kHour);
+  CHECK(report_of(time, polled, "job") == "");
+  check_one_mail({report_of(time, polled, "job")}, {"no attempt is left"});
 }
 
 TEST_CASE("a command that is killed is reported every time, and only for that") {
@@ -104,6 +148,14 @@ TEST_CASE("a failure on a terminal does not suppress the mail for the next one")
   CHECK(contains(time.run(kFailsHourly).err, phrase::kHasFailed));
   time.advance_to(2 * kHour + 1);
   CHECK(time.run(kFailsHourly).err == "");
+}
+
+TEST_CASE("on a terminal, --remind does not wait for a server") {
+  const ReservedPort port;
+  const Terminal terminal;
+  const Launch check =
+      redlock(Args{"-r", "redis://127.0.0.1:" + std::to_string(port.number())} + kCheck);
+  CHECK_EXIT(Launch(check).on_terminal(terminal.path()).run(), exit_with(69));
 }
 
 TEST_CASE("on a terminal, --remind prints every problem and stores nothing") {

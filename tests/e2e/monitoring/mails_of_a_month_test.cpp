@@ -75,6 +75,8 @@ constexpr Period kOutage{at(17, 6, 57), at(27, 11, 57)};
 
 /// Every run of the job "export" fails in this period. Its hosts retry once.
 constexpr Period kBroken{at(10, 1, 25), at(13, 1, 25)};
+/// Its first attempt fails in this longer one.
+constexpr Period kFlaky{at(8, 1, 25), kBroken.end};
 
 constexpr Time kSyncInterval = 4 * kHour;
 
@@ -147,7 +149,8 @@ std::vector<Problem> make_problems(const std::string& dead_server) {
        "invoices: occurrence '2030-01-10T04:20' " + phrase::kHasFailed,
        {kFailure, kFailure + 1}},
       {Reporter::check, "export: " + phrase::kOverdueBy, {kBroken.begin + kTolerance, kBroken.end}},
-      {Reporter::runs, phrase::kHasFailed + "3", kBroken},
+      {Reporter::runs, phrase::kHasFailed + "3, and another run may retry it", kFlaky},
+      {Reporter::runs, phrase::kHasFailed + "3, and no attempt is left", kBroken},
       {Reporter::check, dead_server, kOutage},
   };
   for (const Overrun& overrun : kOverruns) {
@@ -227,8 +230,7 @@ class Fleet {
       if (overruns && i == 0) {
         start_long_run(job, overrun->duration);
       } else if (job.name == "export") {
-        // Outside of kBroken, only the first attempt fails, which must cause no mail.
-        start(job, i == 0 || kBroken.contains(now_) ? "exit 3" : "true");
+        start(job, (i == 0 ? kFlaky : kBroken).contains(now_) ? "exit 3" : "true");
       } else {
         start(job, now_ == kFailure ? "false" : "true");
       }
@@ -237,9 +239,9 @@ class Fleet {
 
   void start(const Job& job, const std::string& command) {
     ++runs_;
-    receive(Reporter::runs,
-            time().run({"-q", "--schedule", job.schedule, "--attempts",
-                        job.name == "export" ? "2" : "1", job.name, "-c", command}));
+    VirtualTime::Args line{"-q", "--schedule", job.schedule};
+    if (job.name == "export") line.insert(line.end(), {"--attempts", "2", "--max-delay", "inf"});
+    receive(Reporter::runs, time().launch(line).args({job.name, "-c", command}).run());
   }
 
   /// The command runs until its input is closed. The TTL is long enough to need no renewal.
@@ -354,6 +356,38 @@ TEST_CASE("in a month, each problem is mailed promptly and at most twice a day, 
       if (i + 2 < mails.size()) CHECK(mails[i + 2] - mails[i] >= kDay);
     }
   }
+}
+
+TEST_CASE("in a month, a healthy fleet with retries, polls and deployments sends no mail") {
+  SKIP_UNLESS(full_size());
+  RedisServer server;
+  VirtualTime time(server);
+  const VirtualTime::Args check{"-q", "--history", "--overdue", "15m", "--remind", "12h"};
+  const std::vector<VirtualTime::Args> lines{
+      {"-q", "--schedule", "30 2 * * *", "nightly", "true"},
+      {"-q", "--schedule", "30 2 * * *", "--attempts", "3", "-w", "2h", "backup", "true"},
+      {"-q", "--schedule", "30 2 * * *", "--attempts", "3", "--max-delay", "1h", "vacuum", "true"}};
+  std::string mails;
+  const auto on_hosts = [&](const VirtualTime::Args& line) {
+    for (const char* const host : {"web1", "web2", "web3"}) {
+      time.host = host;
+      const ProcessResult result = time.run(line);
+      mails += result.out + result.err;
+    }
+  };
+
+  for (Time now = 0; now < 30 * kDay; now += 6 * kHour) {
+    time.advance_to(now * VirtualTime::kMinute);
+    for (const VirtualTime::Args& line : lines) {
+      if (now % kDay == 0 || &line == &lines.back()) on_hosts(line);
+    }
+    on_hosts({"-q", "--once-for", fmt::format("v{}", now), "nightly", "true"});
+    if (now == 0) CHECK(contains(time.run(check).err, phrase::kNoEarlierState));
+
+    time.advance_to((now + 20) * VirtualTime::kMinute);
+    on_hosts(check);
+  }
+  CHECK(mails == "");
 }
 
 }  // namespace

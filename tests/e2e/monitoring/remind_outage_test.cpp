@@ -85,7 +85,7 @@ TEST_CASE("the restart of one server of three is not mailed, and its later failu
     Quorum quorum(3, persistent);
     install(quorum.arguments(), check);
     quorum[1].stop();
-    Run waiting = start_waiting(quorum.arguments() + check + timeout("5m"));
+    Run waiting = start_waiting(quorum.arguments() + check);
     quorum[1].restart();
     check_no_mail(waiting.wait());
 
@@ -96,18 +96,6 @@ TEST_CASE("the restart of one server of three is not mailed, and its later failu
     CHECK(contains(dead.err, quorum[1].name()));
     CHECK(contains(dead.err, kStillQuorum));
   }
-}
-
-TEST_CASE("without --connect-timeout, a check waits for a quorum and for no further server") {
-  Quorum quorum(3, persistent);
-  install(quorum.arguments());
-  quorum.each(0, 2, &RedisServer::stop);
-  Run check = start_waiting(quorum.arguments() + kCheck);
-  quorum[0].restart();
-  const ProcessResult result = check.wait(seconds(8));
-  CHECK_EXIT(result, exit_with(0));
-  CHECK(lines_of(mail_of(result)).size() == 1);
-  CHECK(contains(result.err, quorum[1].name()));
 }
 
 TEST_CASE("a check does not wait for an error that a restart does not explain") {
@@ -123,7 +111,7 @@ TEST_CASE("a check does not wait for an error that a restart does not explain") 
       quorum[1].command({"LPUSH", key, "other"});
     }
   }
-  CHECK(contains(redlock(quorum, kCheck + timeout("5m")).run().err, kStillQuorum));
+  CHECK(contains(redlock(quorum, kCheck).run().err, kStillQuorum));
 }
 
 TEST_CASE("a waiting check polls only the missing server, and reads the jobs once more") {
@@ -166,8 +154,8 @@ TEST_CASE("an outage that begins at any request of a check changes nothing in it
     // Each interval makes it a new check, whose first mail depends on both votes.
     int hours = 0;
     const auto check = [&] {
-      return redlock(quorum, timeout("5m") + Args{"-q", "--history", "--within", "1d", "--remind",
-                                                  std::to_string(++hours) + "h"});
+      return redlock(quorum, Args{"-q", "--history", "--within", "1d", "--remind",
+                                  std::to_string(++hours) + "h"});
     };
     CHECK_EXIT(proxy.run(redlock(quorum, {"job", "false"})), exit_with(1));
     const ProcessResult expected = proxy.run(check());
@@ -197,7 +185,7 @@ TEST_CASE("a check waits for a server that loads its data") {
   server.command({"CONFIG", "SET", "loading-process-events-interval-bytes", "1024"});
   Run reload = Launch({"redis-cli", "-u", server.url(), "DEBUG", "RELOAD"}).start();
   REQUIRE(wait_until([&server] { return server.info("persistence", "loading") == "1"; }));
-  check_no_mail(redlock(quorum, kCheck + timeout("5m")).run());
+  check_no_mail(redlock(quorum, kCheck).run());
   CHECK(contains(server.command({"INFO", "errorstats"}).text, "LOADING"));
 }
 
@@ -226,7 +214,7 @@ TEST_CASE("a check waits for each master of a cluster") {
   for (const std::size_t node : {1U, 2U}) {
     CAPTURE(node);
     cluster.node(node).stop();
-    Run check = start_waiting(servers + kCheck + timeout("5m"));
+    Run check = start_waiting(servers + kCheck);
     cluster.node(node).restart();
     check_no_mail(check.wait());
   }
@@ -239,7 +227,7 @@ TEST_CASE("a check waits for one server of three that hangs for longer than one 
   quorum.set_url(1, network.url());
   network.drop_replies();
   quorum[1].reset_counters();
-  Run check = redlock(quorum, kCheck + timeout("5m")).start();
+  Run check = redlock(quorum, kCheck).start();
   // The reading stops at its first request, so a script is part of the next try.
   REQUIRE(wait_until([&] { return quorum[1].script_calls() > 0; }));
   network.pass();

@@ -40,7 +40,8 @@ void check_failed_monthly_job(VirtualTime time) {
     mailed.push_back(now / kHour);
   }
   CHECK(mailed == std::vector<std::int64_t>{0, 12, 24});
-  CHECK_EXIT(time.run({"monthly", "true"}), exit_with(0));
+  CHECK_EXIT(time.run({"--schedule", kMonthly, "--attempts", "2", "monthly", "true"}),
+             exit_with(0));
   CHECK(mails_at(time, 2 * kDay, 0) == Mails{});
 }
 
@@ -538,7 +539,7 @@ TEST_CASE("a check that starts during a restart of the server waits for it, and 
   cron(time, "job", kMonthly);
   install_check(time);
   server.stop();
-  Run check = time.launch(kCheck + Args{"--connect-timeout", "1m"}).start();
+  Run check = time.launch(kCheck).without_env("RR_SKIP_SLEEP").start();
   std::this_thread::sleep_for(std::chrono::milliseconds(1500));
   server.restart();
   const ProcessResult result = check.wait();

@@ -71,6 +71,7 @@ TEST_CASE("jobs survive outages that last longer than a TTL of 30 s") {
   const NightlyJob signalled(rebooting.url("", "/4"));
   const NightlyJob with_short_ttl(rebooting.url("", "/3"), {"--ttl", "30s"});
   const NightlyJob locking(rebooting.url("", "/5"));
+  const NightlyJob retried(rebooting.url("", "/6"), {"--attempts", "2"});
   const NightlyJob partitioned(network.url());
   const NightlyJob failing_over(group.url(), {"--wait-replicas", "1"});
   const TempDir directory;
@@ -85,6 +86,7 @@ TEST_CASE("jobs survive outages that last longer than a TTL of 30 s") {
   Run locking_run = locking.hold(binary() + " -q db sh -c 'touch " + directory.file("locked") +
                                  "; " + OnceJob::kBlock + R"(' "$0")");
   locking_run.run_until([&] { return exists(directory.file("locked")); });
+  Run retried_run = retried.hold();
   Run partitioned_run = partitioned.hold();
   Run failover_run = failing_over.hold();
   Run signalled_run = signalled.hold();
@@ -119,6 +121,7 @@ TEST_CASE("jobs survive outages that last longer than a TTL of 30 s") {
   CHECK(waiter.err() == "");
   nesting.check_success(nesting_run);
   locking.check_success(locking_run);
+  retried.check_success(retried_run);
   partitioned.check_success(partitioned_run);
   failing_over.check_success(failover_run);
 }
@@ -190,9 +193,9 @@ TEST_CASE("a run outside any job ignores the TTL in a copied environment") {
   CHECK(Launch(launch).env("REDLOCK_TTL_MS", "300000").run().out == "30000\n");
 }
 
-TEST_CASE("a retry with a short wait does not find a dead holder's lock for five minutes") {
+TEST_CASE("a retry with a short --max-delay does not find a dead holder's lock for five minutes") {
   RedisServer server;
-  const NightlyJob retried(server.url(), {"--attempts", "2", "-w", "2m"});
+  const NightlyJob retried(server.url(), {"--attempts", "2", "--max-delay", "10m"});
   Run run = retried.hold();
   run.signal(SIGKILL);
   run.wait();

@@ -11,6 +11,7 @@
 #include "support/phrases.h"
 #include "support/quorum.h"
 #include "support/sentinel_group.h"
+#include "support/terminal.h"
 
 namespace redlock::test::outage {
 namespace {
@@ -70,6 +71,27 @@ TEST_CASE("a scheduled job runs once and silently after a restart, even with a s
     server.restart();
     fleet.check_one_silent_start();
   }
+}
+
+TEST_CASE("a run that starts late survives a restart, and with -q says so only on a terminal") {
+  RedisServer server({.persistent = true});
+  const OnceJob job(server);
+  server.stop();
+  const NightlyZones zones;
+  const Launch late = nightly(job, {"-q", "-E", "0"}, zones).env("TZ", zones.first_morning());
+  Run timer = late.start();
+  const Terminal terminal;
+  Run person = Launch(late).on_terminal(terminal.path()).start();
+  std::string shown;
+  CHECK(
+      wait_until([&] { return contains(shown += terminal.shown(), phrase::kWaitingUpTo + "5m"); }));
+
+  sleep_for(kOutage);
+  server.restart();
+  CHECK_EXIT(timer.wait(), exit_with(0));
+  CHECK_EXIT(person.wait(), exit_with(0));
+  CHECK(timer.err() == "");
+  CHECK(std::ranges::count(job.starts(), ';') == 1);
 }
 
 TEST_CASE("a scheduled job waits until restarted servers have reached --min-uptime") {
@@ -164,11 +186,12 @@ TEST_CASE("with an unlimited timeout, a run answers soon after its servers retur
 }
 
 // Launch::run() fails the test long before five minutes have passed.
-TEST_CASE("a late run and --on-error do not wait for the servers") {
+TEST_CASE("a late poll and --on-error do not wait for the servers") {
   const ReservedPort port;
   const OnceJob job({"-r", "redis://127.0.0.1:" + std::to_string(port.number())});
   const NightlyZones zones;
-  CHECK_EXIT(nightly(job, {}, zones).env("TZ", zones.first_morning()).run(), exit_with(69));
+  CHECK_EXIT(nightly(job, {"--attempts", "3"}, zones).env("TZ", zones.first_morning()).run(),
+             exit_with(69));
   CHECK_EXIT(nightly(job, {"--on-error", "skip"}, zones).run(), exit_with(75));
   CHECK(job.starts() == "");
   CHECK_EXIT(nightly(job, {"--on-error", "run"}, zones).run(), exit_with(0));

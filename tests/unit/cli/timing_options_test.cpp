@@ -94,9 +94,9 @@ TEST_CASE("the default is 30 s with --min-uptime, which a longer lease would def
   CHECK(ttl_seconds({"--schedule", "@daily", "--min-uptime", "5m", "--ttl", "auto"}) == 300);
 }
 
-TEST_CASE("the default is 30 s if a retry has less than an hour to outlast a dead holder") {
-  const std::pair<Words, int> rows[] = {{{}, 30},
-                                        {{"-w", "59m"}, 30},
+TEST_CASE("the default is 30 s if --max-delay leaves a retry less than an hour") {
+  const std::pair<Words, int> rows[] = {{{}, 300},
+                                        {{"-w", "59m"}, 300},
                                         {{"--max-delay", "59m"}, 30},
                                         {{"-w", "1h", "--max-delay", "4m"}, 30},
                                         {{"-w", "1h"}, 300},

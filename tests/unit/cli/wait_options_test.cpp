@@ -36,6 +36,7 @@ struct CommandLine {
   Limit connect_timeout = {};
   Limit max_delay = {};
   OnError on_error = OnError::fail;
+  std::optional<std::uint32_t> attempts = {};
 
   core::WaitLimits limits() const {
     variables = {{"CRON_TZ", "UTC"}};
@@ -44,6 +45,7 @@ struct CommandLine {
     settings.lock.wait = wait.value_or(Duration());
     settings.connect_timeout = connect_timeout;
     settings.max_delay = max_delay;
+    settings.attempts = attempts;
     settings.lock.on_error = on_error;
     const std::int64_t now_ms = 86'400'000 + delay.ms();
     resolve_occurrence(settings, fake_getenv, whole_seconds(from_unix_ms(now_ms)));
@@ -81,10 +83,30 @@ TEST_CASE("the wait for the lock ends when the next occurrence is due") {
   CHECK(line.limits().lock.source() == Source::next_occurrence);
 }
 
-TEST_CASE("a scheduled run waits for its servers until five minutes after the scheduled time") {
-  CHECK(CommandLine{.delay = secs(-3)}.limits().outage.span() == secs(303));
-  CHECK(CommandLine{.delay = secs(60)}.limits().outage.span() == secs(240));
-  CHECK(CommandLine{.delay = secs(301)}.limits().outage.is_none());
+TEST_CASE("with several attempts, the five minutes count from the scheduled time") {
+  CHECK(CommandLine{.delay = secs(-3), .attempts = 2}.limits().outage.span() == secs(303));
+  CHECK(CommandLine{.delay = secs(60), .attempts = 2}.limits().outage.span() == secs(240));
+  CHECK(CommandLine{.delay = secs(301), .attempts = 0}.limits().outage.is_none());
+}
+
+TEST_CASE("the wait for a dead holder ends at --max-delay and before the next occurrence") {
+  CommandLine line{.schedule = "*/5 * * * *", .delay = secs(10)};
+  CHECK(line.limits().expiry.span() == secs(285));
+  CHECK_FALSE(line.limits().is_polled);
+
+  line.max_delay = secs(30);
+  CHECK(line.limits().expiry.span() == secs(20));
+  CHECK(line.limits().is_polled);
+
+  line.wait = secs(1);
+  CHECK(line.limits().expiry.span() == secs(20));
+  CHECK_FALSE(line.limits().is_polled);
+  CHECK(CommandLine{.schedule = std::nullopt}.limits().expiry.is_none());
+}
+
+TEST_CASE("a scheduled run waits for its servers for five minutes from its start") {
+  for (const Duration delay : {secs(-3), secs(60), secs(480)})
+    CHECK(CommandLine{.delay = delay}.limits().outage.span() == secs(300));
   CHECK(CommandLine{.wait = secs(10)}.limits().outage.span() == secs(300));
   for (const Duration delay : {secs(0), secs(3600)}) {
     const CommandLine line{.delay = delay, .wait = secs(10), .connect_timeout = secs(20)};

@@ -26,6 +26,43 @@ inline std::vector<Intended> intended_differences() {
            c.allow_anything();
        },
        {.steps = {{{{"--once-for", "daily"}}, "job", {"./job"}}}}},
+      {"-q reports every failed attempt of an occurrence",
+       [](Comparison& c) { c.allow_new_error("has failed: COMMAND exited with status"); },
+       {.steps = {{{{"--quiet"}, {"--once-for", "v1"}}, "job", {"./job", "exit 3"}}}}},
+      {"--attempts keeps the automatic TTL",
+       [](Comparison& c) {
+         if (!c.step.has("--schedule") || !c.step.has("--attempts")) return;
+         for (std::string& line : c.old.output) {
+           const std::string longer = replace_all(line, ",30000 ms", ",300000 ms");
+           if (any_contains(c.now.output, longer)) line = longer;
+         }
+       },
+       {.steps = {{{{"--schedule", daily_schedule()}, {"--attempts", "2"}}, "job", {"./job"}}}}},
+      {"a job with --once-for still shows its last run after its history has expired",
+       [](Comparison& c) {
+         const auto is_expired = [](const Job& job) {
+           return job.days_ago > 90 && (job.past == Past::id_done || job.past == Past::id_failed);
+         };
+         if (c.step.is_run() || std::ranges::none_of(c.scenario.jobs, is_expired)) return;
+         if (!c.step.has_any({"--history", "--status"}) || c.now.status != c.old.status) return;
+         c.old = c.now;
+       },
+       {.jobs = {{"job", Past::id_done, 100}}, .steps = {{{{"--history"}}}}}},
+      {"an alarm names the --schedule",
+       [](Comparison& c) {
+         for (std::string& line : c.now.output) {
+           const std::size_t begin = line.find("; --schedule '");
+           if (begin != std::string::npos) line.erase(begin, line.find(';', begin + 1) - begin);
+         }
+       },
+       {.jobs = {{"job", Past::scheduled_failed, 3}},
+        .steps = {{{{"--history"}, {"--overdue", "15m"}}}}}},
+      {"a scheduled run that starts late waits for its servers",
+       [](Comparison& c) {
+         if (c.step.is_run() && c.step.has_value("--schedule", {daily_schedule()}))
+           c.allow_longer_wait();
+       },
+       {.outage = Outage{}, .steps = {{{{"--schedule", daily_schedule()}}, "job", {"./job"}}}}},
   };
 }
 
