@@ -109,8 +109,8 @@ void Checks::check_wait(const Host& host, const core::Verdict& verdict) {
       Duration::milliseconds(450);
   if (expiries.has_waited(host))
     limit = std::max(limit, host.command().next_time * 101 / 100 + Duration::milliseconds(450));
-  // The outage limit is long enough for the drift of the host's clock to matter.
-  limit = limit + host.command().outage_limit / 100;
+  // These can be long enough for the drift of the host's clock to matter.
+  limit = limit + std::max(host.command().outage_limit / 100, wait / 250);
   // "Several servers" in redlock-run-servers(7) allows this additional time.
   if (!host.command().occurrence.empty() && world_.servers.size() > 1)
     limit = limit + timing.node_timeout * 2;

@@ -150,6 +150,7 @@ void Checks::check_history(const Host& host, const core::Request& release) {
 }
 
 void Checks::on_key_set(Server& server, const Message& message) {
+  expiries.on_key_set(message.run);
   const Key* const key = server.key(core::slot_of(message.request.attempt, world_.plan.slots));
   if (key != nullptr && key->run != message.run) {
     violate(Check::foreign_key, "run " + std::to_string(message.run) +

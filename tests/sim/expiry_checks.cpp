@@ -7,6 +7,9 @@
 namespace redlock::sim {
 namespace {
 
+/// How long an attempt that has begun in time may continue.
+constexpr Duration kLastAttempt = Duration::milliseconds(250);
+
 /// Allows for the drift of the clocks, for late timers, and for the delays of one attempt.
 Duration margin_of(const Plan& plan) {
   return plan.timing.ttl / 50 + plan.max_connect_time + plan.max_delay * 6 +
@@ -29,7 +32,9 @@ bool ExpiryChecks::has_waited(const Host& host) const {
 void ExpiryChecks::on_attempt(const Host& host) {
   if (!host.run()->lease().awaits_expiry() || host.was_paused()) return;
 
-  const Duration limit = host.command().next_time * 101 / 100 + margin_of(world_.plan);
+  // The request of the last attempt can be delayed by a slow reply to the previous one.
+  const Duration limit =
+      host.command().next_time * 101 / 100 + margin_of(world_.plan) + kLastAttempt;
   if (world_.schedule.now() > host.began() + limit)
     world_.checks.violate(Check::wait, host_name(host.index) + " waits past its next time");
 }
@@ -50,6 +55,10 @@ void ExpiryChecks::check_wait(const Host& host) {
 
 void ExpiryChecks::on_runner_killed(const Host& host) {
   if (host.guard.job_alive()) killed_at_.emplace(run_name(host.run_id()), world_.schedule.now());
+}
+
+void ExpiryChecks::on_key_set(std::uint64_t run) {
+  std::erase_if(killed_at_, [run](const auto& holder) { return holder.first != run_name(run); });
 }
 
 void ExpiryChecks::on_run_end(const Host& host, const core::Verdict& verdict) {

@@ -25,6 +25,8 @@ class ExpiryChecks {
 
   void on_attempt(const Host& host);
   void on_runner_killed(const Host& host);
+  /// Call when a server sets the key for `run`, which then replaces any dead holder.
+  void on_key_set(std::uint64_t run);
   void on_run_end(const Host& host, const core::Verdict& verdict);
   /// Call after each step.
   void check_wait(const Host& host);
@@ -36,7 +38,7 @@ class ExpiryChecks {
   bool has_only_deaths() const;
 
   World& world_;
-  /// When each runner that had started its job was killed, by its run_name().
+  /// When the last holder was killed during its job, by its run_name().
   std::map<std::string, TimePoint> killed_at_;
   std::set<std::uint64_t> waiting_runs_;
 };

@@ -75,6 +75,18 @@ expect c ends with 0
 )");
 }
 
+TEST_CASE("a reply that arrives just after the end of -w still shows the dead holder") {
+  CHECK_SCENARIO(R"(
+nodes 1   automatic ttl 300s   hosts 2
+0s     a runs a job of 400s, once for X, 2 attempts
+5s     a's runner is killed
+59s    node 1 replies 0.12s late
+60s    b runs a job of 1s, once for X, 2 attempts, waiting 0.1s, next time in 900s
+295s   no job runs
+expect b ends with 0
+)");
+}
+
 TEST_CASE("the wait for a dead holder survives a restart of the server") {
   CHECK_SCENARIO(R"(
 nodes 1   automatic ttl 300s   hosts 2
