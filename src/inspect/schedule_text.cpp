@@ -54,7 +54,8 @@ std::string other_work_text(const job::Job& job) {
   const job::Run* const last = job.last_ended();
   const std::optional<job::Run>& scheduled = job.schedule->last_success;
   if (last == nullptr || !last->is_success() || (scheduled && scheduled->id == last->id)) return "";
-  return "the last run had no --schedule, so use --acknowledge if it has repaired the job";
+  return "the last run had no --schedule, so it does not count; if it has done the job's work, use "
+         "--acknowledge";
 }
 
 std::string alternation_text(const job::Job& job) {

@@ -110,7 +110,7 @@ void perform(const std::string& event, const VirtualTime& time, std::list<Run>& 
     const Words args{"--ttl", "10m", "--schedule", kNightly, "nightly", "-c", "echo on; sleep 600"};
     Run& run = hung_runs.emplace_back(time.launch(args).start());
     run.run_until([&run] { return !run.out().empty(); });
-  } else if (event == "manual run succeeds") {
+  } else if (event == "run without `--schedule` succeeds") {
     CHECK_EXIT(time.run({"nightly", "true"}), exit_with(0));
   } else if (event.starts_with("run ") && event.ends_with(" is refused")) {
     const std::string schedule = event == "run is refused" ? kNightly : code_in(event);

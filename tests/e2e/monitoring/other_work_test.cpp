@@ -12,7 +12,7 @@ namespace redlock::test::remind {
 namespace {
 
 const std::string kEveryNight = "30 2 * * *";
-const std::string kUseAcknowledge = "the last run had no --schedule, so use --acknowledge";
+const std::string kUseAcknowledge = "the last run had no --schedule, so it does not count";
 
 /// Fills the history and the record of "job" with successful deployments.
 void deploy_many(const VirtualTime& time) {

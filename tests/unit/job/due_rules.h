@@ -20,8 +20,10 @@ struct DueRules {
   struct Run {
     /// Not before its scheduled time, even if its host has started it slightly early.
     Time start = 0;
-    /// Set if it has stored a schedule: its time in that schedule.
-    std::optional<Time> time = {};
+    /// Its time in the schedule that the job had then.
+    Time time = 0;
+    /// It has stored that schedule, unlike a run of version 1.0.0.
+    bool has_schedule = false;
   };
 
   /// The current schedule.
@@ -44,13 +46,13 @@ struct DueRules {
     // A time whose run has failed stays due, even after a pause or a change of the schedule.
     // Only a later success clears the failure of a run with --schedule.
     for (const Run& run : failures) {
-      if (time_of(run) > last_success || (run.time && run.start > last_success))
-        due = std::min(due, time_of(run));
+      if (run.time > last_success || (run.has_schedule && run.start > last_success))
+        due = std::min(due, run.time);
     }
     if (!lock_holder) return due;
     // Rule 2. A run is for its own time. If the job has already succeeded for that time, it is for
     // the due time, unless it has started after the next one.
-    const Time own = time_of(*lock_holder);
+    const Time own = lock_holder->time;
     if (own > last_success) due = std::min(due, own);
     return own < times->first_after(due) ? first_unexcused_after(std::max(due, last_success)) : due;
   }
@@ -72,10 +74,6 @@ struct DueRules {
     while (is_paused(time)) time = times->first_after(time);
     return time;
   }
-
-  /// A run of version 1.0.0, which stores no schedule, is for the last time of the current one at
-  /// its start.
-  Time time_of(const Run& run) const { return run.time ? *run.time : times->last_until(run.start); }
 };
 
 }  // namespace redlock::test

@@ -8,7 +8,7 @@
 //   (c) No run has stored a schedule yet.
 //   (d) A host with version 1.0.0 has set a pause, or only such hosts have started the job.
 //   (e) The schedule was changed back to an earlier one, and runs were refused around the change.
-//   (f) After a change of the schedule and many failures, an alarm names a later due time.
+//   (f) After many failures in a row, an alarm names another due time.
 //
 // Clocks differ by a few seconds, so the order of events that are closer than that is undecidable.
 // Such events do not occur: hosts start runs around second 0 of a minute, the operator acts at
@@ -304,8 +304,7 @@ class World {
     const bool has_started = start(std::move(run), host);
     if (has_started) {
       started_times_.insert(time);
-      DueRules::Run holder{.start = last_start_};
-      if (!host.is_old) holder.time = time;
+      const DueRules::Run holder{.start = last_start_, .time = time, .has_schedule = !host.is_old};
       tell([&holder](DueRules& rules) { rules.lock_holder = holder; });
     }
     if (!host.is_old) account_for_stored_schedule(time, has_started);
@@ -409,9 +408,10 @@ class World {
     add_incident(next);
   }
 
-  /// Often a late run follows at once, which stores the schedule but starts nothing.
+  /// Often a late run follows at once, which stores the schedule but starts nothing. Version 1.0.0
+  /// stores only an ID, which cannot be told from other work once its schedule is unknown.
   void change_schedule() {
-    if (!is_schedule_stored_) return;
+    if (!is_schedule_stored_ || has_old_hosts_) return;
     ++change_count_;
     add_next_time();
     is_schedule_stored_ = false;
@@ -577,8 +577,8 @@ class World {
     ++tally_[fmt::format("{}, {}", activity, is_alarm ? "overdue" : "not overdue")];
     if (is_alarm != (expected + kTolerance < now_)) ++tally_["excused by cases (b) to (e)"];
     // Case (f): the later failures have displaced the first from the record.
-    const bool is_displaced = starts_since_success_ >= StoredJob::kRecordLines / 2 &&
-                              change_count_ > 0 && is_alarm && earliest + kTolerance < now_;
+    const bool is_displaced = starts_since_success_ >= StoredJob::kRecordLines / 2 && is_alarm &&
+                              earliest + kTolerance < now_;
     if ((due < earliest || due > latest) && !is_displaced) {
       return fmt::format("due at {}, but expected {} (from {} to {})", test::format_utc(due),
                          test::format_utc(expected), test::format_utc(earliest),
