@@ -90,8 +90,7 @@ class Lease {
   bool is_last_seen_held() const { return retry_.refusal() != Refusal::unavailable; }
   /// Whether an attempt has failed for lack of servers, and is repeated within the outage limit.
   bool waits_for_servers() const { return is_contending() && retry_.waits_for_servers(now()); }
-  /// Whether the run waits for the lease of a holder that has missed a renewal
-  /// (WaitLimits::expiry).
+  /// Whether the run waits for the lease of a dead holder to end; see WaitLimits::expiry.
   bool awaits_expiry() const { return is_contending() && retry_.awaits_expiry(); }
   /// An upper bound for the runs ahead of us in the wait queue, as of the last attempt; nullopt if
   /// it is unknown. It includes killed waiters, and those that have left or been served since then.

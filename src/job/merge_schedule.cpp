@@ -80,8 +80,8 @@ Baseline find_first_run(const Job& job, const Events& events, ScheduledTimes& ti
   return {.first_run = first};
 }
 
-/// Until release 2.0.0, a full record has dropped even the last scheduled success and the first
-/// run. If that may have happened, this estimates them from the history.
+/// Release 2.0.0 and earlier ones let a full record drop even the last scheduled success and the
+/// first run. If that may have happened, this estimates them from the history.
 void add_dropped_runs(Baseline& baseline, const Job& job, const JobCopies& copies,
                       const Events& all, const Events& scheduled, const ScheduledTimes& times) {
   const auto oldest_start = [](const Events& events) {

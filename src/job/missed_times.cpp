@@ -43,9 +43,15 @@ std::optional<MissedTimes> times_between(const schedule::Timetable& times, WallT
   return gap.count > 0 ? std::optional(gap) : std::nullopt;
 }
 
-/// Whether `run` is known not to be for a scheduled time.
+/// Whether `run` is known not to be for the scheduled time of its start: it has no such ID, or it
+/// makes up for an earlier time.
 bool is_other_work(const Run& run, const schedule::Timetable& times) {
-  return run.state != store::RunState::unrecorded && !times.time_of(run.occurrence);
+  if (run.state == store::RunState::unrecorded) return false;
+  const std::optional<WallTime> time = times.time_of(run.occurrence);
+
+  // A run can get the lock just after the next time has come, or have a clock that is behind.
+  constexpr Seconds kMaxOverrun{60};
+  return !time || times.first_after(*time) + kMaxOverrun < std::min(run.started, run.origin.since);
 }
 
 /// The time after which scheduled times count as missed if no run follows `run`.

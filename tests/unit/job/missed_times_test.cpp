@@ -35,6 +35,10 @@ TEST_CASE("other work under the lock hides no missed time, and adds none before 
   job.finish(job.manual_run(night(1) - kHour, 2 * kHour));
   job.finish(job.once_for("v1", night(2) + kHour));
   CHECK(gaps_of(job, night(2) + (2 * kHour)) == "1-2:2 ");
+
+  // Nor does a run that makes up for the first time hide the second.
+  job.finish(job.once_for("2027-01-02T02:00", night(2) + (3 * kHour)));
+  CHECK(gaps_of(job, night(2) + (4 * kHour)) == "1-2:2 ");
 }
 
 TEST_CASE("times before the last change of the schedule are not listed as missed") {
