@@ -211,8 +211,8 @@ TEST_CASE("--check agrees with runs: persistence, memory and TTL") {
        }},
       {"a full server", failing_with("maxmemory 1"), 78, "increase the server's maxmemory"},
       {"too few replicas", failing_with("min-replicas-to-write 1"), 78, "NOREPLICAS"},
-      {"a new server with --min-uptime", with_settings("appendonly yes", "min-uptime = 1h"), 0,
-       "--min-uptime"},
+      {"a new server with --min-uptime",
+       with_settings("appendonly yes", "min-uptime = 1h\nconnect-timeout = 1s"), 0, "--min-uptime"},
   };
   for (const SetUp& set_up : all_or_sample(set_ups, 2)) check_set_up(set_up);
 }

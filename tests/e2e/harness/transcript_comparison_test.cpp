@@ -120,7 +120,8 @@ STARTED              HOST  TOOK  OCCURRENCE        RESULT
 schedule '30 2 * * *' in UTC; next run 2026-12-29 02:30:00, in 23h00m
 overdue by 1h00m; due 2026-12-28 02:30:00
 $ redlock-run --history --overdue 15m
-nightly: overdue by 1h00m; due 2026-12-28 02:30:00; last run 2026-12-28 02:30:00 on web2 for 4.0s: exit status 1
+nightly: overdue by 1h00m; due 2026-12-28 02:30:00; --schedule '30 2 * * *' in UTC;
+    last run 2026-12-28 02:30:00 on web2 for 4.0s: exit status 1
 )") == "");
 }
 

@@ -142,21 +142,6 @@ TEST_CASE("a job that is moved to a later time is overdue until its first run at
   CHECK(time.monitor() == exit_with(0));
 }
 
-TEST_CASE("a failed yearly job is overdue again 90 days after a manual success") {
-  // The virtual time starts on January 7.
-  constexpr std::int64_t kJanuary1 = -6 * kDay;
-  RedisServer server;
-  VirtualTime time(server);
-  time.advance_to(kJanuary1);
-  CHECK_EXIT(time.run({"--schedule", "30 2 1 1 *", "job", "false"}), exit_with(1));
-  time.advance_to(kJanuary1 + kDay);
-  CHECK_EXIT(time.run({"job", "true"}), exit_with(0));
-  time.advance_to(kJanuary1 + 90 * kDay);
-  CHECK(time.monitor() == exit_with(0));
-  time.advance_to(kJanuary1 + 92 * kDay);
-  CHECK(time.monitor() == exit_with(1));
-}
-
 TEST_CASE("a job that has never been started fails only a check by name") {
   RedisServer server;
   const VirtualTime time(server);

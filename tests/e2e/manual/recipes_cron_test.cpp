@@ -356,7 +356,13 @@ TEST_CASE("crontab with retries: a failing job is attempted on three of four wai
   sandbox.write("/srv/go", "");
   for (Run& cron : hosts) wait_for_jobs(sandbox, cron, 0);
   CHECK(sandbox.ran() == "failed\nfailed\nfailed\n");
-  check_mailed_failure(sandbox, "backup");
+
+  std::vector<std::string> reports = lines_of(sandbox.mail());
+  std::erase_if(reports, [](const std::string& line) { return !line.starts_with("redlock-run:"); });
+  std::ranges::sort(reports);
+  REQUIRE(reports.size() == 2);
+  CHECK(contains(reports[0], "another run may retry it"));
+  CHECK(contains(reports[1], "no attempt is left"));
 }
 
 TEST_CASE("polling crontab: later runs are silent, except for one mail if the job was missed") {
@@ -393,7 +399,7 @@ TEST_CASE("polling crontab: one host retries a failed job until it succeeds") {
              1, "db");
     CHECK_SAFETY(sandbox.read("/srv/tries") == tries);
   }
-  CHECK(sandbox.mail() == "");
+  check_mailed_failure(sandbox, "vacuum");
 }
 
 TEST_CASE("preferred host: a delayed host runs the job only if the preferred one has not") {

@@ -109,7 +109,7 @@ TEST_CASE("monitoring: cron and Prometheus report an overdue job until it is pau
   host.export_metrics();
   host.check_alerts({kOverdueAlert});
 
-  CHECK_EXIT(host.shell("redlock-run report true").run(), exit_with(0));
+  CHECK_EXIT(host.shell(run_due_earlier() + "--attempts 2 report true").run(), exit_with(0));
   const ProcessResult healthy = check.run();
   CHECK_EXIT(healthy, exit_with(0));
   CHECK(healthy.out + healthy.err == "");
