@@ -1,4 +1,4 @@
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 # Distributions pass hardening macros in CPPFLAGS, which CMake does not read.
 string(APPEND CMAKE_CXX_FLAGS_INIT " $ENV{CPPFLAGS}")
 project(redlock-run VERSION 2.0.0 LANGUAGES CXX
@@ -19,13 +19,27 @@ set(RR_HIREDIS_ROOT "${PROJECT_SOURCE_DIR}/build/deps/hiredis" CACHE PATH
 if(NOT CMAKE_BUILD_TYPE AND NOT CMAKE_CXX_FLAGS MATCHES "(^| )-O")
   set(CMAKE_BUILD_TYPE Release)
 endif()
-set(CMAKE_CXX_STANDARD 20)
+set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
+# There are no modules, and the scan would preprocess every file a second time.
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 include(CheckLinkerFlag)
 include(CheckPIESupported)
 include(GNUInstallDirs)
+
+# The library is checked instead of the compiler, because clang also uses it.
+try_compile(has_gcc_16 SOURCE_FROM_CONTENT version.cpp [[
+  #include <version>
+  static_assert(_GLIBCXX_RELEASE >= 16);
+  int main() {}]] NO_CACHE)
+if(NOT has_gcc_16)
+  message(FATAL_ERROR
+    "The build requires GCC 16 or newer, or clang with its C++ library, but the compiler is ${CMAKE_CXX_COMPILER} "
+    "(${CMAKE_CXX_COMPILER_VERSION}).\n"
+    "Delete ${PROJECT_BINARY_DIR}, and set CXX to such a compiler. For clang, --gcc-install-dir selects the library.")
+endif()
 
 string(TOUPPER "${RR_STATIC}" static_mode)
 if(static_mode MATCHES "^(ON|YES|TRUE|1)$")
@@ -47,11 +61,6 @@ target_compile_options(rr_options INTERFACE
   -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wsign-conversion -Wswitch-enum -Wold-style-cast
   -Wnon-virtual-dtor -Woverloaded-virtual -Wcast-align -Wimplicit-fallthrough -Wformat=2 -Wundef
   $<$<BOOL:${RR_WERROR}>:-Werror>)
-if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 13)
-  # At -O3, GCC 12 reports an overlapping memcpy in any `"text" + std::string(...)` that it decides to inline.
-  # The release preset is not affected, so .ci/run still gets this warning.
-  target_compile_options(rr_options INTERFACE $<$<NOT:$<CONFIG:MinSizeRel>>:-Wno-restrict>)
-endif()
 if(RR_SANITIZE)
   # Test code is not instrumented (RR_PLAIN), which halves its compile time.
   target_compile_options(rr_options INTERFACE $<$<NOT:$<BOOL:$<TARGET_PROPERTY:RR_PLAIN>>>:
@@ -173,6 +182,8 @@ else()
 endif()
 if(RR_STATIC)
   target_link_options(redlock-run PRIVATE -Wl,--gc-sections,--as-needed)
+  # libstdc++.a can have debug information, which is three times as large as the program.
+  target_link_options(redlock-run PRIVATE $<$<CONFIG:MinSizeRel>:-Wl,--strip-debug>)
 endif()
 
 # ---- Installation

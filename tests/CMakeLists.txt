@@ -11,6 +11,8 @@
 #   bench         programs for scripts/bench, built by target `bench`
 
 find_package(doctest REQUIRED)
+# doctest uses __COUNTER__ and, with clang, <ciso646>.
+target_compile_options(doctest::doctest INTERFACE "$<$<CXX_COMPILER_ID:Clang>:-Wno-c2y-extensions;-Wno-cpp>")
 # Use a unity build in every preset: headers dominate the compile time.
 set(CMAKE_UNITY_BUILD ON)
 if(NOT DEFINED CMAKE_UNITY_BUILD_BATCH_SIZE)

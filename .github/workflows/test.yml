@@ -17,5 +17,11 @@ jobs:
     container: ${{ matrix.image }}
     steps:
       - uses: actions/checkout@v5
+      - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates
+      - uses: mamba-org/setup-micromamba@v3
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
+      - run: scripts/deps/toolchain
       - run: scripts/demo
       - run: scripts/test

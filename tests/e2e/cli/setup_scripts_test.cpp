@@ -34,7 +34,9 @@ class SystemWithoutApt {
     stub("bin/tee", "while read -r _; do :; done");
     stub("bin/chmod", "");
     stub("bin/rm", "");
-    stub("bin/cmake", "echo cmake \"$@\"");
+    stub("bin/g++", "echo 16.1.0");
+    stub("bin/node", "echo v26.0.0");
+    stub("bin/cmake", R"([ "$1" != --version ] || set -- version 4.4.0; echo cmake "$@")");
     stub("bin/ctest", "echo '  Test #1: unit.example'; echo ctest \"$@\"");
   }
 
@@ -143,6 +145,31 @@ TEST_CASE("scripts/setup points to the Containerfile if apt cannot provide the p
   check_fails("VERSION_CODENAME=jammy\n", "jammy are too old");
   check_fails("VERSION_CODENAME=virginia\nUBUNTU_CODENAME=jammy\n", "jammy are too old");
   check_fails("VERSION_CODENAME=trixie\n", "apt-get install failed");
+}
+
+TEST_CASE("scripts/setup names a tool that is missing or too old, before it installs anything") {
+  SKIP_UNLESS(can_unshare());
+  struct Row {
+    std::string tool, script, message;
+  };
+  for (const Row& row : std::vector<Row>{
+           {"g++", "echo 9", "GCC 16 or newer is required (found: 9)"},
+           {"g++", "exit 127", "GCC 16 or newer is required (found: none)"},
+           {"cmake", "echo cmake version 4.3.4", "CMake 4.4 or newer is required (found: 4.3.4)"},
+           {"cmake", "echo cmake version 4.10.0", "apt-get install failed"},
+           {"node", "echo v20.19.2", "Node.js 26 or newer is required (found: 20.19.2)"}}) {
+    const SystemWithoutApt system;
+    const TempDir dir;
+    system.stub("bin/dpkg-query", "exit 1");
+    system.stub("bin/apt-get", "exit 100");
+    system.stub("bin/mkdir", "");
+    system.stub("bin/" + row.tool, row.script);
+
+    const std::string os_release = dir.write("os-release", "VERSION_CODENAME=trixie\n");
+    const ProcessResult result = system.script("setup").under(with_os_release(os_release)).run();
+    CHECK_EXIT(result, exit_with(1));
+    CHECK_MESSAGE(contains(result.err, row.message), result.err);
+  }
 }
 
 TEST_CASE("only the full scripts/setup installs the databases, without a cluster or a service") {
