@@ -15,7 +15,7 @@ bool report_unknown_name(const job::Job& job, Log& log, const char* effect) {
   if (!job.is_complete() || has_ever_run(job) || job.has_unlisted_token || job.is_slot)
     return false;
 
-  const bool has_bracket = job.name.find('[') != std::string::npos;
+  const bool has_bracket = job.name.contains('[');
   log.error(fmt::format("no job has this name{}{}; see --history for the names",
                         has_bracket ? " (brackets alone do not make a pattern)" : "", effect));
   return true;

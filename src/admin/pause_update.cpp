@@ -96,7 +96,7 @@ PauseResult merge_updates(const std::list<PauseUpdate>& updates, std::size_t pos
     if (failure) failed.push_back({update.server_index, update.server, *failure});
     if (job.code == Code::ok) result.is_changed = true;
     if (job.pause && !failure) pauses.push_back(*job.pause);
-    result.earlier.insert(result.earlier.end(), job.earlier.begin(), job.earlier.end());
+    result.earlier.append_range(job.earlier);
   }
 
   job::add_new_problems(problems, failed);

@@ -56,7 +56,7 @@ bool begins_with_directory(const std::string& path) {
 }
 
 const char* expansion_hint(const std::string& path) {
-  for (std::string_view rest = path; rest.find('/') != std::string_view::npos || rest == "~";) {
+  for (std::string_view rest = path; rest.contains('/') || rest == "~";) {
     const std::string_view name = take_field(rest, "/");
     if (!name.starts_with('~') && !name.starts_with('$')) continue;
     if (::access(path.substr(0, path.size() - rest.size()).c_str(), F_OK) == 0) continue;
@@ -90,7 +90,7 @@ std::string read_symlink(const std::string& path) {
 }
 
 std::vector<std::string> program_paths(const std::string& name, const char* search_path) {
-  if (name.find('/') != std::string::npos) return {name};
+  if (name.contains('/')) return {name};
 
   // An empty element, even the last, is the working directory.
   const std::string directories =
@@ -151,8 +151,7 @@ Result<std::string> read_text_file(const std::string& path, std::size_t max_byte
   if (!content.ok()) return content.error();
 
   std::string_view rest = content.value();
-  if (rest.find('\0') != std::string_view::npos)
-    return Error{"the file is binary or UTF-16; save it as UTF-8"};
+  if (rest.contains('\0')) return Error{"the file is binary or UTF-16; save it as UTF-8"};
   constexpr std::string_view kByteOrderMark = "\uFEFF";
   if (rest.starts_with(kByteOrderMark)) rest.remove_prefix(kByteOrderMark.size());
 

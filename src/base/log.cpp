@@ -67,6 +67,7 @@ Log::Log(std::string_view prefix, LogLevel max_level)
   if (to_journal_) prefix_.erase(0, prefix_.find(": ") + 2);
 }
 
+// NOLINTNEXTLINE(bugprone-exception-escape): json_string() replaces invalid UTF-8
 Log::~Log() {
   using Clock = std::chrono::steady_clock;
   const Clock::time_point deadline = Clock::now() + kFlushTimeout;

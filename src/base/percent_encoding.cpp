@@ -9,7 +9,7 @@ namespace redlock {
 std::string percent_encode(std::string_view text, std::string_view reserved) {
   std::string encoded;
   for (const char c : text) {
-    if (c == '%' || is_ascii_control(c) || reserved.find(c) != std::string_view::npos) {
+    if (c == '%' || is_ascii_control(c) || reserved.contains(c)) {
       encoded += fmt::format("%{:02X}", static_cast<unsigned char>(c));
     } else {
       encoded += c;
@@ -20,7 +20,7 @@ std::string percent_encode(std::string_view text, std::string_view reserved) {
 
 std::optional<std::string> percent_decode(std::string_view text) {
   std::string decoded;
-  while (text.find('%') != std::string_view::npos) {
+  while (text.contains('%')) {
     decoded += take_field(text, "%");
     const auto byte = parse_integer<unsigned char>(text.substr(0, 2), 16);
     if (!byte || text.size() < 2) return std::nullopt;

@@ -98,7 +98,7 @@ inline std::string_view trim_blanks(std::string_view text) {
 inline std::string backslash_escaped(std::string_view text, std::string_view special) {
   std::string escaped;
   for (const char c : text) {
-    if (special.find(c) != std::string_view::npos) escaped += '\\';
+    if (special.contains(c)) escaped += '\\';
     escaped += c;
   }
   return escaped;

@@ -44,7 +44,7 @@ class AddressCheck : public client::Pipeline {
     cluster_nodes = reply.text;
     for (std::string_view rest = reply.text; !rest.empty();) {
       std::string_view line = take_field(rest, "\n");
-      if (line.find(" myself") != std::string_view::npos) node_id = take_field(line, " ");
+      if (line.contains(" myself")) node_id = take_field(line, " ");
     }
   }
 
@@ -60,7 +60,7 @@ std::optional<bool> share_locks(const AddressCheck& a, const AddressCheck& b) {
 
   if (!a.is_cluster_node() || !b.is_cluster_node()) return false;
   if (a.node_id.empty() || b.node_id.empty()) return std::nullopt;
-  return a.cluster_nodes.find(b.node_id) != std::string::npos;
+  return a.cluster_nodes.contains(b.node_id);
 }
 
 }  // namespace
@@ -74,7 +74,7 @@ std::optional<Finding> check_addresses(const redis::Url& url, std::size_t index,
   std::vector<redis::Endpoint> nodes;
   for (const redis::Address& address : addresses) {
     const redis::Endpoint node = redis::with_address(url.endpoints.front(), address);
-    if (std::ranges::count(nodes, node) == 0) nodes.push_back(node);
+    if (!std::ranges::contains(nodes, node)) nodes.push_back(node);
   }
   std::list<AddressCheck> masters = client.query_nodes<AddressCheck>(index, nodes);
   masters.remove_if([](const AddressCheck& node) { return !node.may_be_master(); });

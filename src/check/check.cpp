@@ -44,7 +44,7 @@ class SentinelCheck : public client::Pipeline {
 };
 
 bool has_failure(const std::vector<Finding>& findings) {
-  return std::ranges::count(findings, Severity::bad, &Finding::severity) > 0;
+  return std::ranges::contains(findings, Severity::bad, &Finding::severity);
 }
 
 /// The replicas of `master` that a failover can promote, under the addresses that runs would then
@@ -105,8 +105,7 @@ ServerFindings evaluate_master(const config::Config& config, const MasterCheck& 
     if (has_quorum && config.servers.urls.size() > 1)
       text = render::strip_trailing_period(text) + "; the other servers still form a quorum";
     // A connection needs SELECT, so the other permissions could not be tested.
-    if (node.failure->cause == redis::Failure::Cause::denied_by_acl &&
-        text.find("'select'") != std::string::npos)
+    if (node.failure->cause == redis::Failure::Cause::denied_by_acl && text.contains("'select'"))
       text +=
           "; to allow it, " + acl_remedy(config.servers.urls[node.server_index].user, "+select");
 
@@ -217,8 +216,7 @@ std::vector<std::vector<redis::Endpoint>> usable_masters(const config::Config& c
 
 /// The exit status: 78 for a definite failure, otherwise 69 for an incomplete check, otherwise 0.
 int findings_status(const std::vector<ServerFindings>& servers, std::vector<Finding> findings) {
-  for (const ServerFindings& entry : servers)
-    findings.insert(findings.end(), entry.findings.begin(), entry.findings.end());
+  for (const ServerFindings& entry : servers) findings.append_range(entry.findings);
 
   if (!has_failure(findings)) return 0;
   std::erase_if(findings, [](const Finding& finding) { return finding.category == kIncomplete; });
@@ -256,7 +254,7 @@ int check_servers(const config::Config& config, client::BatchClient& client, Log
 
   const std::vector<Finding> pauses =
       check_pauses(config, client, usable_masters(config, masters), log);
-  list.insert(list.end(), pauses.begin(), pauses.end());
+  list.append_range(pauses);
   print_findings(config, servers, list);
 
   if (!has_quorum) {

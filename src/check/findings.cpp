@@ -78,9 +78,7 @@ class ServerChecks {
     findings_.push_back({severity, std::move(category), std::move(text)});
   }
 
-  void append(const std::vector<Finding>& findings) {
-    findings_.insert(findings_.end(), findings.begin(), findings.end());
-  }
+  void append(const std::vector<Finding>& findings) { findings_.append_range(findings); }
 
   /// Reports that `subject` cannot be checked without the reply to `command`.
   void report_unchecked(const char* category, const std::string& command, const char* subject) {
@@ -370,7 +368,7 @@ class ServerChecks {
     if (facts_.round_trips.empty()) return;
 
     std::vector<Duration> sorted = facts_.round_trips;
-    std::sort(sorted.begin(), sorted.end());
+    std::ranges::sort(sorted);
     const auto ms = [](Duration span) { return static_cast<double>(span.ns()) / 1e6; };
     const Duration worst = sorted.back();
     const std::string text = fmt::format("round trip: median {:.2f} ms, max {:.2f} ms ({} samples)",

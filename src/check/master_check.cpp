@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <cstdlib>
 #include <iterator>
 #include <utility>
 
@@ -272,7 +271,8 @@ std::optional<Duration> parse_clock_offset(const Reply& time, Duration took) {
 
   // Redis replies with strings, and Dragonfly with integers.
   const auto number = [](const Reply& part) -> std::int64_t {
-    return part.kind == Reply::Kind::integer ? part.integer : std::atoll(part.text.c_str());
+    if (part.kind == Reply::Kind::integer) return part.integer;
+    return parse_integer<std::int64_t>(part.text).value_or(0);
   };
   const std::int64_t ms = number(time.elements[0]) * 1000 + number(time.elements[1]) / 1000;
   const Duration at_reply = Duration::milliseconds(ms - to_unix_ms(os::wall_now_ms()));

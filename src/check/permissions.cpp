@@ -111,7 +111,7 @@ class PermissionChecks {
   /// user is known to have, because Redis rejects a pattern that a wider one covers.
   void add_rules(std::string& rules, const std::string& command, const std::string& error) const {
     const auto add_rule = [&rules](const std::string& rule) {
-      if (rules.find(" " + rule) == std::string::npos) rules += " " + rule;
+      if (!rules.contains(" " + rule)) rules += " " + rule;
     };
 
     if (redis::is_unspecified_denial(error)) {
@@ -300,7 +300,7 @@ class PermissionChecks {
 }  // namespace
 
 bool is_required(std::string_view command) {
-  return std::ranges::find(kRequiredCommands, command) != std::end(kRequiredCommands);
+  return std::ranges::contains(kRequiredCommands, command);
 }
 
 std::vector<Finding> check_permissions(const ServerFacts& facts, const config::Config& config) {

@@ -87,7 +87,7 @@ class ReplicaCheck : public client::Pipeline {
 /// Adds the certificates that only `replica` uses.
 void add_certificates(redis::Certificates& known, const ReplicaCheck& replica) {
   for (const redis::Certificate& one : replica.certificates) {
-    if (std::ranges::count(known, one.expiry, &redis::Certificate::expiry) > 0) continue;
+    if (std::ranges::contains(known, one.expiry, &redis::Certificate::expiry)) continue;
     known.push_back({"replica " + replica.server + ": " + one.description, one.expiry});
   }
 }

@@ -25,7 +25,7 @@ bool is_option(std::string_view arg) {
 std::string escape(std::string arg) {
   // Append kEscape, or CLI11 would read `--prefix=` as `--prefix` and `--quiet=true` as `--quiet`,
   // and might treat a value in brackets as a list.
-  if (arg.find('=') != std::string::npos || arg.ends_with(']')) arg += kEscape;
+  if (arg.contains('=') || arg.ends_with(']')) arg += kEscape;
 
   // Escape a later dash in short options, or CLI11 would read `-q-json` as `-q --json`.
   const std::size_t dash = arg.find('-', 1);
@@ -80,8 +80,7 @@ bool may_occur(const Option& option, const std::vector<std::string_view>& args) 
     const std::string_view name = take_field(names, ",");
     for (const std::string_view arg : args) {
       const bool both_short = name[1] != '-' && arg[1] != '-';
-      const bool may_match =
-          both_short ? arg.find(name[1]) != std::string_view::npos : arg.starts_with(name);
+      const bool may_match = both_short ? arg.contains(name[1]) : arg.starts_with(name);
       if (may_match) return true;
     }
   }
@@ -90,7 +89,7 @@ bool may_occur(const Option& option, const std::vector<std::string_view>& args) 
 
 void declare_options(CLI::App& app, const std::vector<std::string>& args) {
   std::vector<std::string_view> candidates;
-  std::copy_if(args.begin(), args.end(), std::back_inserter(candidates), is_option);
+  std::ranges::copy_if(args, std::back_inserter(candidates), is_option);
 
   app.set_help_flag();
   app.allow_extras()->prefix_command();

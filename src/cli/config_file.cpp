@@ -71,7 +71,7 @@ std::string file_text(const OptionValue& value, const Option& option) {
   // Keep a '#' in a path, because "job #1" is a valid file name, but reject the ambiguous " # ".
   const bool is_cgroup_path = option.key() == "cgroup" && text.find('/') < text.find('#');
   if (in_comma_list(option.value_name, "FILE,DIR") || is_cgroup_path) {
-    if (text.find(" # ") == std::string::npos) return text;
+    if (!text.contains(" # ")) return text;
     value.reject(
         "'#' may be part of the path; put the path in quotes, or the comment on a line of its own");
   }
@@ -95,7 +95,7 @@ bool has_credentials(std::string_view text) {
   const std::size_t scheme_end = std::min(text.find("://"), text.size());
   if (text.find('@', scheme_end) != std::string_view::npos) return true;
 
-  while (text.find('=') != std::string_view::npos) {
+  while (text.contains('=')) {
     const std::string key = normalize_key(trim_spaces(take_field(text, "=")));
     if (key.ends_with("password") || key.ends_with("password-command")) return true;
   }

@@ -34,8 +34,7 @@ bool is_read_variable(std::string_view name) {
 
 /// Whether Kubernetes has set this variable for a service whose name begins with redlock-run.
 bool is_service_link(std::string_view name, std::string_view value) {
-  if (name.ends_with("_SERVICE_HOST") || name.find("_SERVICE_PORT") != std::string_view::npos)
-    return true;
+  if (name.ends_with("_SERVICE_HOST") || name.contains("_SERVICE_PORT")) return true;
 
   // Match NAME_PORT only with a value like tcp://HOST:PORT; a plain number was set by the user.
   if (name.ends_with("_PORT") && in_comma_list(take_field(value, ":"), "tcp,udp,sctp")) return true;

@@ -16,8 +16,7 @@ namespace {
 
 /// Whether `id` has `$(` or `${`, or is `$NAME`. Any other `$` may belong to a hash or a name.
 bool has_unexpanded_variable(std::string_view id) {
-  if (id.find("$(") != std::string_view::npos || id.find("${") != std::string_view::npos)
-    return true;
+  if (id.contains("$(") || id.contains("${")) return true;
   if (!skip_char(id, '$') || id.empty() || is_digit(id.front())) return false;
 
   take_while(id, [](char c) { return is_letter(c) || is_digit(c) || c == '_'; });
@@ -44,8 +43,7 @@ std::optional<Duration> as_period(const std::string& id) {
 
   const bool has_small_number = id.find_first_not_of("0123456789") <= 2;
   if (*period > core::kMaxTtl && !has_small_number) return std::nullopt;
-  if (id.starts_with("00") || id.find('.') != std::string::npos || !has_descending_units(id))
-    return std::nullopt;
+  if (id.starts_with("00") || id.contains('.') || !has_descending_units(id)) return std::nullopt;
   return period;
 }
 

@@ -36,7 +36,7 @@ void reject_posix_zone(const std::string& zone) {
   if (!schedule::is_posix_tz(zone) || schedule::read_zone_file(schedule::zone_path(zone))) return;
 
   // Without the dates of daylight saving time, it was probably meant as an offset from UTC.
-  const bool has_dates = zone.find(',') != std::string::npos;
+  const bool has_dates = zone.contains(',');
   fail(
       fmt::format("--schedule: the zone '{}' is a POSIX TZ string{}; use the name of an installed "
                   "zone, such as Europe/Berlin, or move the string to CRON_TZ",

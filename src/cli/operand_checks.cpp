@@ -77,7 +77,7 @@ void check_subcommand(Settings& settings, const CommandLine& line, const char* s
   if (has_run_option(line) || !fits_subcommand(*subcommand, line.rest)) return;
   const std::string& command = line.rest.front();
   if (is_program(command, search_path)) {
-    if (command.find('/') == std::string::npos)
+    if (!command.contains('/'))
       settings.warnings.push_back(hint + " If not, put -- before COMMAND");
   } else if (command.starts_with('-')) {
     fail("COMMAND is missing: " + hint);
@@ -122,7 +122,7 @@ bool is_intended_name(Launcher launcher, const CommandLine& line) {
   if (line.name_follows_separator) return false;
   if (next == "-c") return launcher != Launcher::shell;
   if (next == "--command") return true;
-  return launcher == Launcher::interpreter && next.find('/') == std::string::npos;
+  return launcher == Launcher::interpreter && !next.contains('/');
 }
 
 /// Fails with `problem`, which says what was parsed as NAME, and with the correct `form`.
@@ -153,7 +153,7 @@ void check_launcher(Settings& settings, const CommandLine& line) {
 bool is_in_search_path(const std::string& name, const char* search_path) {
   const std::string program(file_name_of(name));
   const bool is_found =
-      program == name || std::ranges::count(program_paths(program, search_path), name) > 0;
+      program == name || std::ranges::contains(program_paths(program, search_path), name);
   return is_found && is_program(name, search_path);
 }
 
@@ -164,8 +164,8 @@ void check_program_as_name(const CommandLine& line, const char* search_path) {
 
   // A job is often named after its program. A script that locks itself also passes its own path.
   const std::string& command = line.rest.front();
-  if (command.find('/') != std::string::npos || command == file_name_of(name)) return;
-  if (name.find('/') != std::string::npos && std::ranges::count(line.rest, name) > 0) return;
+  if (command.contains('/') || command == file_name_of(name)) return;
+  if (name.contains('/') && std::ranges::contains(line.rest, name)) return;
 
   if (is_in_search_path(name, search_path))
     reject_as_name(fmt::format("is NAME missing? The program '{}' was parsed as NAME", name));

@@ -27,7 +27,7 @@ std::optional<std::string> url_for_connection_string(const OptionValue& value) {
   std::map<std::string, std::string> options;
   while (!text.empty()) {
     std::string_view field = trim_blanks(take_field(text, ","));
-    if (field.find('=') != std::string_view::npos) {
+    if (field.contains('=')) {
       const std::string name = ascii_lower(trim_blanks(take_field(field, "=")));
       options[name] = trim_blanks(field);
     } else if (options.empty()) {  // ignore a later field: it may be part of a password
@@ -53,7 +53,7 @@ std::optional<std::string> url_for_connection_string(const OptionValue& value) {
   const std::string start = url;
   for (const std::string_view host : hosts) {
     // Add the port 6380, which StackExchange.Redis uses by default with TLS, but a URL does not.
-    const bool needs_port = tls && !sentinel && host.find(':') == std::string_view::npos;
+    const bool needs_port = tls && !sentinel && !host.contains(':');
     url.append(host).append(needs_port ? ":6380," : ",");
   }
   url.pop_back();

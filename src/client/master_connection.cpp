@@ -126,7 +126,7 @@ void MasterConnection::on_events(redis::Session::Events events) {
   if (events.ready) on_session_ready();
   if (is_ready()) {
     const redis::Endpoint& endpoint = session_->endpoint();
-    if (events.end && std::ranges::count(url_.endpoints, endpoint) == 0)
+    if (events.end && !std::ranges::contains(url_.endpoints, endpoint))
       events.end->reason.insert(0, endpoint.display() + ": ");
     return callbacks_.events(events);
   }

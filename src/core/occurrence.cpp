@@ -28,7 +28,7 @@ bool is_exhausted(const Starts& starts, std::uint32_t max_starts,
                   const std::vector<std::string>& holders) {
   if (max_starts == 0 || starts.size() < max_starts) return false;
   return std::ranges::none_of(starts, [&holders](const Start& start) {
-    return start.state == Start::State::running && std::ranges::count(holders, start.run) > 0;
+    return start.state == Start::State::running && std::ranges::contains(holders, start.run);
   });
 }
 

@@ -16,7 +16,7 @@ bool requests_termination(int signal) {
 bool terminates_by_default(int signal) {
   constexpr int kOthers[] = {SIGCHLD, SIGCONT, SIGPIPE, SIGTSTP,
                              SIGTTIN, SIGTTOU, SIGURG,  SIGWINCH};
-  return std::ranges::count(kOthers, signal) == 0;
+  return !std::ranges::contains(kOthers, signal);
 }
 
 bool may_stop_job(int signal) {

@@ -124,8 +124,7 @@ std::optional<FailedAttempt> check_occurrence(const Vote::View& in) {
   const Starts starts = in.occurrence.other_starts(context, in.replies);
   if (knows_holders && is_exhausted(starts, context.config.max_starts, holders)) {
     // Retry after an outage: a run whose reply was lost may still cancel or complete its start.
-    const bool has_unfinished =
-        std::ranges::count(starts, Start::State::running, &Start::state) > 0;
+    const bool has_unfinished = std::ranges::contains(starts, Start::State::running, &Start::state);
     if (has_unfinished && in.retry.had_recent_outage(context.now))
       return {{Refusal::unavailable, Retry::until_timeout, /*had_quorum=*/true}};
     return {{Refusal::exhausted, Retry::never}};

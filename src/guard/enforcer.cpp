@@ -265,7 +265,7 @@ Event::Pids Enforcer::list_alive(os::TreePart part) {
 
   Event::Pids buffer{};
   for (const pid_t member : cgroup_->members(buffer)) {
-    if (used < pids.size() && std::ranges::count(pids, member) == 0) pids[used++] = member;
+    if (used < pids.size() && !std::ranges::contains(pids, member)) pids[used++] = member;
   }
   return pids;
 }

@@ -70,7 +70,7 @@ std::vector<config::LeaseDetails> find_outer_leases(const config::LockConfig& lo
     const auto value = [&](const char* variable) { return get_env((variable + outer).c_str()); };
     const char* const key = value("REDLOCK_KEY");
     if (key == nullptr) return leases;
-    if (std::ranges::count(lock.slot_keys, LockKey(key)) == 0) continue;
+    if (!std::ranges::contains(lock.slot_keys, LockKey(key))) continue;
 
     const std::string token = or_empty(value("REDLOCK_TOKEN"));
     const auto holder = store::parse_holder(token);

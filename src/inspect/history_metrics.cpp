@@ -41,7 +41,7 @@ constexpr render::Metric kMetrics[] = {
 std::string_view glob_label_of(std::string_view line) {
   take_field(line, "{");
   // Reads the labels one by one, because a value may itself contain "glob=".
-  while (line.find('"') != std::string_view::npos) {
+  while (line.contains('"')) {
     std::size_t end = line.find('"') + 1;
     while (end < line.size() && line[end] != '"') {
       if (line[end] == '\\') ++end;
@@ -92,7 +92,7 @@ bool HistoryMetrics::add(const job::Job& job) {
 }
 
 void HistoryMetrics::add_problems(job::Problems& problems) const {
-  problems.insert(problems.end(), record_problems_.begin(), record_problems_.end());
+  problems.append_range(record_problems_);
 }
 
 void HistoryMetrics::add_job(const job::Job& job) {

@@ -21,7 +21,7 @@ void add_new_problems(Problems& known, const Problems& problems) {
   for (const Problem& problem : problems) {
     const auto of_server = std::ranges::count(known, problem.server_index, &Problem::server_index);
     if (of_server >= kMaxProblems) continue;
-    if (std::ranges::count(known, problem.text(), &Problem::text) == 0) known.push_back(problem);
+    if (!std::ranges::contains(known, problem.text(), &Problem::text)) known.push_back(problem);
   }
 }
 

@@ -35,7 +35,7 @@ bool has_slot_runs(const store::History& history) {
 /// Whether `history` lists `run`, which is a run ID, a token or a HistoryEntry::id.
 bool has_run(const store::History& history, const std::string& run) {
   const std::string id = run.substr(0, store::kIdDigits);
-  return std::ranges::count(history.runs, id, &store::HistoryEntry::id) > 0;
+  return std::ranges::contains(history.runs, id, &store::HistoryEntry::id);
 }
 
 bool holds_lock(const JobCopy& copy, const std::string& run) {
@@ -220,7 +220,7 @@ class JobReader : public client::Pipeline {
       // A denied archive makes the occurrence unknown, unless the record still has it.
       const bool is_denied = redis::is_key_denied(reply.text);
       const bool is_recent =
-          std::ranges::count(copy.record.occurrences, id, &store::StoredOccurrence::id) > 0;
+          std::ranges::contains(copy.record.occurrences, id, &store::StoredOccurrence::id);
       if (copy.record.error || (is_denied && is_recent)) return;
 
       const store::OccurrenceRecord archive = store::parse_record(reply, key, id);

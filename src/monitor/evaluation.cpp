@@ -120,7 +120,7 @@ void Evaluation::add_within(const job::Job& job) {
 void Evaluation::add_overdue(const job::Job& job) {
   if (job.is_schedule_unknown) {
     job::Problems problems = job.record_problems;
-    problems.insert(problems.end(), job.problems.begin(), job.problems.end());
+    problems.append_range(job.problems);
     const int code = job::exit_status(problems, job::blocking_count(job.server_count()));
     return add_line(job, code, "unknown: cannot read the schedule on " + problems.front().text());
   }

@@ -30,7 +30,7 @@ void close_inherited_descriptors() {
 }
 
 void close_all_except(std::span<int> kept) {
-  std::sort(kept.begin(), kept.end());
+  std::ranges::sort(kept);
 
   int next = 3;
   bool closed = true;
@@ -44,7 +44,7 @@ void close_all_except(std::span<int> kept) {
 
   // Fallback for kernels without close_range (before 5.9).
   for_each_descriptor([kept](int fd) {
-    if (fd >= 3 && !std::binary_search(kept.begin(), kept.end(), fd)) ::close(fd);
+    if (fd >= 3 && !std::ranges::binary_search(kept, fd)) ::close(fd);
   });
 }
 

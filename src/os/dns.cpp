@@ -76,7 +76,7 @@ std::optional<Result<Addresses>> resolve_with_getent(const std::string& host, st
     // getent prints a line `ADDRESS KIND NAME` for each address and kind of socket.
     std::string_view line = take_field(text, "\n");
     const std::string address(take_field(line, " "));
-    if (line.find("STREAM") == std::string_view::npos) continue;
+    if (!line.contains("STREAM")) continue;
     call_getaddrinfo(address, port, AI_NUMERICHOST, all);
   }
 

@@ -103,10 +103,10 @@ void EventLoop::fire_alarms() {
 
   // Collect first, so that an alarm armed by one of these callbacks waits for the next iteration.
   std::vector<Alarm*> due;
-  std::copy_if(alarms_.begin(), alarms_.end(), std::back_inserter(due), is_due);
+  std::ranges::copy_if(alarms_, std::back_inserter(due), is_due);
   for (Alarm* const alarm : due) {
     // An earlier callback may have destroyed or rescheduled the alarm.
-    const bool exists = std::find(alarms_.begin(), alarms_.end(), alarm) != alarms_.end();
+    const bool exists = std::ranges::contains(alarms_, alarm);
     if (!exists || !is_due(alarm)) continue;
     alarm->when_ = TimePoint::never();
     const std::function<void()> callback = alarm->callback_;  // copied: it may destroy the alarm

@@ -22,7 +22,7 @@ class ForeignChildren {
   /// called after listing, returns false to indicate that the list may include COMMAND's processes.
   void refresh(std::span<const pid_t> ours, const std::function<bool()>& still_valid);
   /// Adds helper processes started by this process.
-  void add(std::span<const pid_t> pids) { pids_.insert(pids.begin(), pids.end()); }
+  void add(std::span<const pid_t> pids) { pids_.insert_range(pids); }
   /// Reaps the children that have exited, except `ours`.
   void reap(std::span<const pid_t> ours);
   bool contains(pid_t pid) const { return pids_.contains(pid); }

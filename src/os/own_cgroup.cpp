@@ -193,7 +193,7 @@ bool is_delegated(const CgroupLocation& location, bool root, bool managed) {
 
   // For a non-root user, write permission implies delegation, except under the systemd user
   // instance, which manages its cgroups unless it has marked them as delegated.
-  const bool under_user_instance = location.name.find("/user@") != std::string::npos;
+  const bool under_user_instance = location.name.contains("/user@");
   if (!root && !under_user_instance) return true;
   return has_delegate_xattr(directory);
 }

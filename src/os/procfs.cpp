@@ -232,7 +232,7 @@ std::size_t count_descendants(pid_t ancestor) {
   std::vector<pid_t> found{ancestor};
   for (std::size_t next = 0; next < found.size() && found.size() < kMaxDescendants; ++next) {
     const std::span<pid_t> children = children_of(found[next], {buffer.get(), kMaxChildren});
-    found.insert(found.end(), children.begin(), children.end());
+    found.append_range(children);
   }
   return found.size() - 1;
 }
@@ -252,7 +252,7 @@ bool waits_for_child(pid_t pid) {
   const std::string_view function = read_process_file(pid, "wchan", buffer);
   // Most shells block in wait(2), but zsh waits for SIGCHLD in sigsuspend(2).
   return function.empty() || function == "0" || function.starts_with("do_wait") ||
-         function.find("sigsuspend") != std::string_view::npos;
+         function.contains("sigsuspend");
 }
 
 std::optional<std::uint64_t> pending_signals_of(pid_t pid) {

@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <cstdlib>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -25,14 +24,14 @@ std::string host_or(std::string host, const Endpoint& from) {
 }
 
 void add(std::vector<Endpoint>& nodes, const Endpoint& node) {
-  if (std::find(nodes.begin(), nodes.end(), node) == nodes.end()) nodes.push_back(node);
+  if (!std::ranges::contains(nodes, node)) nodes.push_back(node);
 }
 
 /// Whether the node has lost contact with its cluster. With cluster-allow-reads-when-down, scripts
 /// still start and fail with a different error.
 bool is_partitioned(std::string_view error) {
   return error.starts_with("CLUSTERDOWN") || error.starts_with("NOREPLICAS") ||
-         error.find("while the cluster is down") != std::string_view::npos;
+         error.contains("while the cluster is down");
 }
 
 /// Parses a node of a CLUSTER SLOTS reply: host, port, ID and, since Redis 7, key-value metadata.
@@ -115,13 +114,13 @@ std::optional<Redirect> parse_redirect(const Reply& reply, const Endpoint& from)
   std::string_view text = reply.text;
   const std::string_view code = take_field(text, " ");
   if (code != "MOVED" && code != "ASK") return std::nullopt;
-  const std::string slot(take_field(text, " "));
+  const std::string_view slot = take_field(text, " ");
   const std::optional<Endpoint> to = parse_host_port(text, from);
   if (!to) return std::nullopt;
 
   Redirect redirect{.to = *to, .is_ask = code == "ASK"};
   const std::string_view host = text.substr(0, text.rfind(':'));
-  if (host == "?") redirect.unresolved_slot = std::atoll(slot.c_str());
+  if (host == "?") redirect.unresolved_slot = parse_integer<std::int64_t>(slot).value_or(0);
   return redirect;
 }
 
@@ -195,7 +194,7 @@ std::optional<Redirect> Router::redirect_for(const Reply& reply, const Endpoint&
   avoid(from);
   partitioned_.push_back(from);
   for (const Endpoint& other : in_order()) {
-    const bool tried = std::ranges::find(partitioned_, other) != partitioned_.end();
+    const bool tried = std::ranges::contains(partitioned_, other);
     if (!tried) return Redirect{.to = other, .guessed = true};
   }
   return std::nullopt;

@@ -107,7 +107,7 @@ std::string Endpoint::display() const {
   if (!socket_path.empty()) return "unix:" + printable(socket_path);
   if (!address.empty()) return Endpoint{.host = address, .port = port}.display();
 
-  const bool v6 = host.find(':') != std::string::npos;
+  const bool v6 = host.contains(':');
   return fmt::format("{}:{}", v6 ? "[" + host + "]" : printable(host, 255), port);
 }
 

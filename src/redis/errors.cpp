@@ -135,7 +135,7 @@ bool is_script_error(std::string_view error) {
 bool matches(const ErrorRow& row, std::string_view error) {
   if (row.match == Match::phrase) {
     // An error about an unknown command quotes its arguments, which may contain any phrase.
-    return !error.starts_with("ERR unknown command") && error.find(row.text) != std::string::npos;
+    return !error.starts_with("ERR unknown command") && error.contains(row.text);
   }
 
   if (matches_at(error, 0, row.text)) return true;
@@ -157,8 +157,8 @@ std::string_view without_dash(std::string_view error) {
 
 const ErrorRow* find_row(std::string_view error) {
   error = without_dash(error);
-  const auto* row = std::find_if(kErrors.begin(), kErrors.end(),
-                                 [error](const ErrorRow& each) { return matches(each, error); });
+  const auto* row =
+      std::ranges::find_if(kErrors, [error](const ErrorRow& each) { return matches(each, error); });
   return row == kErrors.end() ? nullptr : row;
 }
 
@@ -177,8 +177,8 @@ bool is_server_state(std::string_view error) {
 /// no error codes for some conditions.
 bool has_any_phrase(std::string_view error, std::initializer_list<std::string_view> phrases) {
   const std::string text = ascii_lower(error);
-  return std::ranges::any_of(
-      phrases, [&text](std::string_view phrase) { return text.find(phrase) != std::string::npos; });
+  return std::ranges::any_of(phrases,
+                             [&text](std::string_view phrase) { return text.contains(phrase); });
 }
 
 /// Whether an error from AUTH is known to reject the credentials, or their form.
@@ -271,7 +271,7 @@ std::string_view rejected_password_hint(std::string_view password, bool withheld
 
   // UTF-16 usually has a byte order mark, and it has a zero byte for each ASCII character.
   if (password.starts_with("\xFF\xFE") || password.starts_with("\xFE\xFF") ||
-      password.find('\0') != std::string_view::npos)
+      password.contains('\0'))
     return "the password seems to be in UTF-16; convert it to UTF-8 without a byte order mark";
 
   const auto is_space = [](char c) { return std::isspace(static_cast<unsigned char>(c)) != 0; };
@@ -314,7 +314,7 @@ bool is_cross_slot(std::string_view error) {
 }
 
 bool is_wrong_type(std::string_view error) {
-  return error.find("WRONGTYPE") != std::string_view::npos;
+  return error.contains("WRONGTYPE");
 }
 
 bool is_script_rejected(std::string_view error) {
@@ -334,7 +334,7 @@ bool is_unknown_in_script(std::string_view error) {
 }
 
 bool is_unspecified_denial(std::string_view error) {
-  return is_denied_by_acl(error) && error.find(" has no ACL permissions") != std::string_view::npos;
+  return is_denied_by_acl(error) && error.contains(" has no ACL permissions");
 }
 
 bool is_key_denied(std::string_view error) {
@@ -344,7 +344,7 @@ bool is_key_denied(std::string_view error) {
 
 bool denies_access_to(std::string_view error, std::string_view noun) {
   // An error that names the user also has what was denied in quotes. Both can contain any word.
-  return error.substr(error.rfind('\'') + 1).find(noun) != std::string_view::npos;
+  return error.substr(error.rfind('\'') + 1).contains(noun);
 }
 
 std::string_view role_name(const Reply& role) {
@@ -374,7 +374,7 @@ std::optional<Failure> check_select_reply(const Reply& reply) {
   const bool has_code = !reply.text.starts_with("ERR ");
   if (has_code || is_server_state(reply.text)) return classify_unexpected(reply);
 
-  if (reply.text.find("cluster mode") != std::string::npos) {
+  if (reply.text.contains("cluster mode")) {
     return misconfigured(server_error_text(reply.text) +
                          " (databases in a cluster require Valkey 9; remove the number from the "
                          "URL and use --prefix)");
@@ -390,8 +390,7 @@ std::optional<Failure> check_select_reply(const Reply& reply) {
 }
 
 std::optional<Failure> check_cluster_reply(const Reply& reply) {
-  if (reply.text.find("cluster support disabled") == std::string::npos)
-    return general_failure(reply);
+  if (!reply.text.contains("cluster support disabled")) return general_failure(reply);
   return misconfigured(
       "cluster mode is disabled on this server; use redis://HOST:PORT (rediss with TLS)");
 }
@@ -449,7 +448,7 @@ Failure unproven(Failure failure) {
 
 Failure not_redis(std::string_view detail) {
   // OpenSSL replies to a plaintext client with an alert, which starts with record type 21.
-  if (detail.find("\\x15") != std::string_view::npos) {
+  if (detail.contains("\\x15")) {
     return misconfigured("the server requires TLS; use rediss://");
   }
   return misconfigured(

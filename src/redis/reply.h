@@ -25,8 +25,8 @@ using Command = std::vector<std::string>;
 inline Command eval_command(const char* script, const std::vector<std::string>& keys,
                             const std::vector<std::string>& arguments = {}) {
   Command command{"EVAL", script, std::to_string(keys.size())};
-  command.insert(command.end(), keys.begin(), keys.end());
-  command.insert(command.end(), arguments.begin(), arguments.end());
+  command.append_range(keys);
+  command.append_range(arguments);
   return command;
 }
 

@@ -182,7 +182,7 @@ Sentinels::Found Sentinels::found() const {
   for (const Vote& vote : votes_) {
     if (!vote.master) {
       add_sentinel_failure(found.failure, vote.failure, *vote.query);
-    } else if (std::ranges::find(found.masters, *vote.master) == found.masters.end()) {
+    } else if (!std::ranges::contains(found.masters, *vote.master)) {
       found.masters.push_back(*vote.master);
     }
   }

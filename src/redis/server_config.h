@@ -24,7 +24,7 @@ struct ServerConfig {
   std::int64_t wait_replicas = 0;
 
   /// Whether any server is a cluster. If so, all servers use the cluster's key names for --slots.
-  bool has_cluster() const { return std::ranges::count(urls, Url::Kind::cluster, &Url::kind) > 0; }
+  bool has_cluster() const { return std::ranges::contains(urls, Url::Kind::cluster, &Url::kind); }
   /// Calls Tls::open() if any server uses TLS; otherwise returns nullptr.
   Result<std::unique_ptr<Tls>> open_tls() const {
     if (std::ranges::none_of(urls, &Url::tls)) return std::unique_ptr<Tls>();

@@ -34,7 +34,7 @@ std::int64_t ServerInfo::number(const std::string& name) const {
 
 bool ServerInfo::has_keys_outside(std::uint32_t db) const {
   const std::string own = "db" + std::to_string(db);
-  return std::any_of(fields_.begin(), fields_.end(), [&own](const auto& field) {
+  return std::ranges::any_of(fields_, [&own](const auto& field) {
     return field.first.starts_with("db") && field.first != own && field.second.starts_with("keys=");
   });
 }

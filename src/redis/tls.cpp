@@ -492,7 +492,7 @@ std::unique_ptr<TlsSession> Tls::session(std::vector<std::string> names, bool se
   SSL* const ssl = ::SSL_new(context_.get());
   if (ssl == nullptr) throw std::bad_alloc();
   // Send the first host name as SNI; RFC 6066 does not allow an IP address there.
-  const auto name = std::find_if_not(names.begin(), names.end(), is_numeric);
+  const auto name = std::ranges::find_if_not(names, is_numeric);
   if (name != names.end()) {
     ::SSL_ctrl(ssl, SSL_CTRL_SET_TLSEXT_HOSTNAME, TLSEXT_NAMETYPE_host_name, name->data());
   }

@@ -245,7 +245,7 @@ ParseError parse_query(std::string_view query, bool has_db, Url& url) {
   for (int position = 1; !query.empty(); ++position) {
     std::string_view field = take_field(query, "&");
     if (field.empty()) continue;
-    if (field.find('=') == std::string_view::npos) return "a query parameter must be NAME=VALUE";
+    if (!field.contains('=')) return "a query parameter must be NAME=VALUE";
 
     const std::string name = ascii_lower(take_field(field, "="));
     const auto value = percent_decode(field);
@@ -270,7 +270,7 @@ ParseError parse_tcp(std::string_view rest, Url& url) {
   const std::size_t end = std::min(rest.find_first_of("/?#"), rest.size());
   const std::string_view authority = rest.substr(0, end);
   std::string_view tail = rest.substr(end);
-  if (tail.find('@') != std::string_view::npos) {
+  if (tail.contains('@')) {
     return "a '/', '?' or '#' in the user or password must be encoded as %2F, %3F or %23, and an "
            "'@' after the host as %40";
   }
@@ -281,14 +281,14 @@ ParseError parse_tcp(std::string_view rest, Url& url) {
   }
 
   const std::string_view hosts = authority.substr(at + 1);  // npos + 1 is 0
-  if (url.kind == Url::Kind::server && hosts.find(',') != std::string_view::npos) {
+  if (url.kind == Url::Kind::server && hosts.contains(',')) {
     return "this scheme takes one host: repeat -r for each server, or use redis+sentinel:// or "
            "redis+cluster:// (rediss+sentinel or rediss+cluster with TLS) for the hosts of one "
            "deployment";
   }
   if (ParseError error = parse_hosts(hosts, url)) return error;
 
-  if (tail.find('#') != std::string_view::npos) return "'#' is not allowed after the host";
+  if (tail.contains('#')) return "'#' is not allowed after the host";
   const std::string_view path = take_field(tail, "?");
   if (ParseError error = parse_path(path, url)) return error;
   const bool has_db = !path.empty() && !path.ends_with('/') &&
@@ -314,7 +314,7 @@ ParseError parse_unix(std::string_view rest, Url& url) {
   if (path->size() >= sizeof(sockaddr_un::sun_path)) {
     return "the path of the socket is longer than the system allows (107 bytes)";
   }
-  if (path->find('\0') != std::string::npos) return "the path of the socket contains a zero byte";
+  if (path->contains('\0')) return "the path of the socket contains a zero byte";
   url.endpoints.push_back({.socket_path = *path});
 
   if (ParseError error = parse_query(tail, /*has_db=*/false, url)) return error;
@@ -330,11 +330,11 @@ ParseError white_space_error(std::string_view text) {
     const Character character = take_character(rest);
     if (character.is_invalid() || (!character.is_space() && !character.is_unprintable())) continue;
 
-    if (follows_scheme && rest.find("://") != std::string_view::npos)
+    if (follows_scheme && rest.contains("://"))
       return "more than one URL; repeat -r for each server";
     if (character.bytes == " ") return "it contains a space; remove it, or encode it as %20";
     // The others are valid in a password.
-    if (!follows_scheme || rest.find('@') == std::string_view::npos)
+    if (!follows_scheme || !rest.contains('@'))
       return fmt::format("remove the invisible character U+{:04X}", character.code_point);
   }
   return std::nullopt;
@@ -394,7 +394,7 @@ Result<Url> parse_url(std::string_view text) {
   // Reject spaces, because they separate the URLs in a list, and password redaction relies on that.
   const Scheme* const scheme = find_scheme(text);
   const ParseError white_space = white_space_error(text);
-  if (white_space && (scheme == nullptr || text.find(' ') != std::string_view::npos))
+  if (white_space && (scheme == nullptr || text.contains(' ')))
     return bad_url(*white_space, kSchemes.front().example);
 
   if (scheme != nullptr) {
@@ -405,7 +405,7 @@ Result<Url> parse_url(std::string_view text) {
     return url;
   }
 
-  const bool has_scheme = text.find("://") != std::string_view::npos;
+  const bool has_scheme = text.contains("://");
   return bad_url(
       "it must begin with redis://, rediss:// (TLS), unix://, redis+sentinel:// or "
       "redis+cluster://",

@@ -70,7 +70,7 @@ MetricsFile::MetricsFile(std::span<const Metric> metrics, std::string_view conte
 
   for (const std::string_view line : split_words(content, "\n")) {
     const std::size_t space = line.rfind(' ');
-    if (std::ranges::count(metrics, metric_name(line), &Metric::name) == 0) {
+    if (!std::ranges::contains(metrics, metric_name(line), &Metric::name)) {
       other_lines_.append(line) += '\n';
     } else if (!line.starts_with('#') && space != std::string_view::npos) {
       series_[std::string(line.substr(0, space))] = line.substr(space + 1);

@@ -164,7 +164,7 @@ std::string FailureReasons::of_servers(bool include_held, TimePoint now) const {
   // List servers with pending requests only if the other failures do not explain the result.
   const std::size_t enough = servers_.size() - core::quorum_of(servers_.size()) + 1;
   const bool is_explained = include_held ? all.size() >= enough : !all.empty();
-  if (!is_explained) all.insert(all.end(), open.begin(), open.end());
+  if (!is_explained) all.append_range(open);
   return fmt::format("{}", fmt::join(all, "; "));
 }
 

@@ -12,6 +12,7 @@
 #include <variant>
 
 #include "base/printable.h"
+#include "base/text.h"
 #include "store/token.h"
 
 namespace redlock::run {
@@ -29,7 +30,7 @@ constexpr Duration kExitReportDelay = Duration::seconds(1);
 /// Whether `pid`, the value of a systemd variable, is unset or names this process. Always true for
 /// the init of a pid namespace, which may be given its pid in the outer namespace.
 bool applies_to_self(const char* pid) {
-  return pid == nullptr || std::atol(pid) == ::getpid() || ::getpid() == 1;
+  return pid == nullptr || parse_integer<pid_t>(pid) == ::getpid() || ::getpid() == 1;
 }
 
 /// NOTIFY_SOCKET, or nullptr if this run must not notify. By default only a unit's main process

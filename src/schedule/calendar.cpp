@@ -68,7 +68,7 @@ Result<FieldValues> parse_weekdays(std::string_view text) {
   if (text.ends_with(',')) text.remove_suffix(1);
   FieldValues values;
   for (const std::string_view item : split_at(text, ",")) {
-    const bool has_dash = item.find('-') != std::string_view::npos;
+    const bool has_dash = item.contains('-');
     const auto [from, to] = split_once(item, has_dash ? "-" : "..");
     const std::optional<std::size_t> first = find_weekday(from);
     const std::optional<std::size_t> last = find_weekday(to.value_or(from));
@@ -199,7 +199,7 @@ Result<Expression> parse_words(std::span<const std::string_view> words) {
   Fields fields;
   fields[kWeekdayField] = {.values = weekdays.value(), .is_wildcard = true};
 
-  const bool has_date = !words.empty() && words[0].find(':') == std::string_view::npos;
+  const bool has_date = !words.empty() && !words[0].contains(':');
   const std::string_view date = take(has_date, "*-*");
   if (const auto error = parse_date(date, fields)) return *error;
 

@@ -13,9 +13,8 @@ namespace {
 /// selects the error message.
 bool resembles_calendar(std::string_view text) {
   const std::vector<std::string_view> words = split_words(text);
-  if (words.empty() || words[0].starts_with('@') || words[0].find("TZ=") != std::string_view::npos)
-    return false;
-  if (text.find(':') != std::string_view::npos) return true;
+  if (words.empty() || words[0].starts_with('@') || words[0].contains("TZ=")) return false;
+  if (text.contains(':')) return true;
   if (is_letter(words[0].front())) return words.size() < kFieldCount;
   return words.size() <= 2 && words[0].find_first_of("-~") != std::string_view::npos;
 }

@@ -118,7 +118,7 @@ void History::merge(const History& other) {
   }
   age = std::max(age, other.age);
   if (!trimmed_failure) trimmed_failure = other.trimmed_failure;
-  runs.insert(runs.end(), other.runs.begin(), other.runs.end());
+  runs.append_range(other.runs);
 }
 
 HistoryEntry entry_of(const core::Start& start) {

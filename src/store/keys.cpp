@@ -145,7 +145,7 @@ bool allows_twin_keys(std::string_view prefix) {
 }
 
 bool fits_cluster(const LockKey& key) {
-  return has_hash_tag(key.get()) || key.get().find('}') == std::string::npos;
+  return has_hash_tag(key.get()) || !key.get().contains('}');
 }
 
 LockKey key_in_cluster(const LockKey& key) {

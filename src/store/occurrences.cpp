@@ -24,7 +24,7 @@ constexpr std::pair<core::Start::State, std::string_view> kStartStates[] = {
 
 std::optional<core::Start> parse_start(std::string_view text) {
   std::string_view state = take_field(text, " ");
-  if (state.empty() || text.find('@') == std::string_view::npos) return std::nullopt;
+  if (state.empty() || !text.contains('@')) return std::nullopt;
 
   core::Start start{.state = core::Start::State::failed, .token = std::string(text)};
   for (const auto& [value, name] : kStartStates) {

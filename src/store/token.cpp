@@ -36,7 +36,7 @@ std::optional<std::int64_t> take_last_number(std::string_view& text) {
 std::string escaped_field(std::string_view text, std::string_view reserved, std::size_t limit) {
   std::string escaped;
   for (const char c : text) {
-    if (reserved.find(c) == std::string_view::npos) {
+    if (!reserved.contains(c)) {
       escaped += c;
     } else {
       escaped += escaped_byte(c);

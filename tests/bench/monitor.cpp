@@ -72,7 +72,7 @@ std::vector<MonitorEntry> Monitor::take() {
   std::vector<MonitorEntry> all;
   for (;;) {
     const std::string line = read_line();
-    if (line.find(mark) != std::string::npos) break;
+    if (line.contains(mark)) break;
     if (const std::optional<MonitorEntry> entry = parse(line)) all.push_back(*entry);
   }
   std::array<char, 256> echo{};

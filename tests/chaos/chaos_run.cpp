@@ -28,7 +28,7 @@ test::Quorum::Options server_options(std::size_t) {
 /// The options common to all runs, followed by `more`.
 std::vector<std::string> run_arguments(const std::vector<std::string>& more) {
   std::vector<std::string> all{"-w", "inf", "--ttl", std::to_string(kTtl.count()) + "ms"};
-  all.insert(all.end(), more.begin(), more.end());
+  all.append_range(more);
   return all;
 }
 
@@ -164,7 +164,7 @@ void ChaosRun::release_on_all_servers() {
 
 std::vector<std::string> ChaosRun::violations() const {
   std::vector<std::string> all = chaos::violations(record_);
-  all.insert(all.end(), failures_.begin(), failures_.end());
+  all.append_range(failures_);
   return all;
 }
 

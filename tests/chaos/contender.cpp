@@ -40,9 +40,7 @@ std::vector<std::string> Contender::next_job() {
   const std::string run = current_.name;
   const std::int64_t length = job_ms(rng_);
   std::vector<std::string> actions{"enter", log_, run};
-  const auto add = [&actions](const std::vector<std::string>& more) {
-    actions.insert(actions.end(), more.begin(), more.end());
-  };
+  const auto add = [&actions](const std::vector<std::string>& more) { actions.append_range(more); };
   if (one_in(rng_, 3)) add({"ignore", "15"});
   add({"children-live", std::to_string(length)});
   while (one_in(rng_, 3)) {

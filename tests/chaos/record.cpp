@@ -11,7 +11,7 @@ bool affected_by(const RunRecord& run, const Outage& outage, std::int64_t ttl) {
 }
 
 bool contains(const std::vector<std::string>& list, const std::string& one) {
-  return std::find(list.begin(), list.end(), one) != list.end();
+  return std::ranges::contains(list, one);
 }
 
 std::vector<std::string> list_of(const std::string& violation) {
@@ -65,7 +65,7 @@ std::vector<std::string> violations(const Record& record) {
   std::vector<std::string> all;
   for (const auto& check : {overlaps, fencing_violations, lease_overruns, unexpected_exits}) {
     const std::vector<std::string> found = check(record);
-    all.insert(all.end(), found.begin(), found.end());
+    all.append_range(found);
   }
   return all;
 }

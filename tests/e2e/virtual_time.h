@@ -72,7 +72,7 @@ class VirtualTime {
   /// which it waits for a server.
   Launch launch(const Args& args, const std::string& program = binary()) const {
     Launch launch({program});
-    if (std::ranges::count(args, "--remind") > 0) launch.env("RR_SKIP_SLEEP", "1");
+    if (std::ranges::contains(args, "--remind")) launch.env("RR_SKIP_SLEEP", "1");
     return launch.args(options_)
         .args(args)
         .env("TZ", "UTC")

@@ -30,7 +30,7 @@ std::optional<cli::OptionValues> read_values(std::string_view content) {
   try {
     return cli::file_values(path);
   } catch (const cli::UsageError& error) {
-    const bool is_binary = content.find('\0') != std::string_view::npos;
+    const bool is_binary = content.contains('\0');
     RR_ASSERT(error.code == config::kExitConfig);
     RR_ASSERT(error.message.starts_with(is_binary ? "cannot read " + path : path));
     return std::nullopt;
@@ -93,8 +93,7 @@ void fuzz_config_file(std::string_view text) {
   for (const auto& [option, given] : *values) {
     names_file = names_file || in_comma_list(option->value_name, "FILE,DIR");
     // Nothing is expanded or unescaped.
-    for (const cli::OptionValue& value : given)
-      RR_ASSERT(text.find(value.text) != std::string_view::npos);
+    for (const cli::OptionValue& value : given) RR_ASSERT(text.contains(value.text));
   }
   // parse_options() would open a path that the fuzzer has made up.
   if (!names_file) check_run(text);

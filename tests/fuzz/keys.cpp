@@ -36,7 +36,7 @@ void check_no_other_job_has(const std::string& shared, std::string_view prefix,
       if (!other.starts_with(prefix) || other == key.get() || is_twin) continue;
       const Result<LockKey> accepted =
           store::make_lock_key(prefix, LockName(other.substr(prefix.size())));
-      if (accepted) RR_ASSERT(std::ranges::count(auxiliary_keys(accepted.value()), shared) == 0);
+      if (accepted) RR_ASSERT(!std::ranges::contains(auxiliary_keys(accepted.value()), shared));
     }
   }
 }

@@ -86,7 +86,7 @@ void fuzz_url(std::string_view text) {
 /// A password must never appear in a message, regardless of the rest of the URL.
 void fuzz_password_redaction(std::string_view text) {
   const std::string secret = "HUNTER2";
-  if (text.find(secret) != std::string_view::npos) return;
+  if (text.contains(secret)) return;
   const std::size_t middle = text.size() / 2;
   const std::string url = "redis://" + std::string(text.substr(0, middle)) + ":" + secret + "@" +
                           std::string(text.substr(middle));
@@ -95,7 +95,7 @@ void fuzz_password_redaction(std::string_view text) {
   // The host follows the last @.
   const bool in_host = text.substr(middle).find('@') == std::string_view::npos &&
                        text.substr(0, middle).find_first_of("/?#") == std::string_view::npos;
-  if (in_host) RR_ASSERT(shown.find(secret) == std::string::npos);
+  if (in_host) RR_ASSERT(!shown.contains(secret));
 }
 
 void fuzz_duration(std::string_view text) {

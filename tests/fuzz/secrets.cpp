@@ -21,7 +21,7 @@ void fuzz_secrets(std::string_view text) {
 
   // No surrounding text may reveal a password.
   const std::string secret = "HUNTER2";
-  if (text.find(secret) != std::string_view::npos) return;
+  if (text.contains(secret)) return;
   const std::size_t middle = text.size() / 2;
   for (const std::string& url :
        {"redis://u:" + secret + "@h", "redis://:a/" + secret + "@h", "redis://" + secret + "@h"}) {

@@ -87,7 +87,7 @@ void fuzz_token(std::string_view text) {
 void fuzz_start(std::string_view text) {
   const std::string id = take_text(text);
   // An ID comes from the command line.
-  if (id.empty() || id.find('\0') != std::string::npos) return;
+  if (id.empty() || id.contains('\0')) return;
   const store::Holder holder{.host = "host", .pid = 7, .user = "user", .note = take_text(text)};
   const store::StartDetails details{.schedule = "@" + take_text(text),
                                     .zone = take_text(text),
@@ -128,7 +128,7 @@ void fuzz_record(std::string_view text) {
     RR_ASSERT(store::encode_occurrence(occurrence->id) == id && !occurrence->starts.empty());
     for (const core::Start& start : occurrence->starts) {
       if (start.state == core::Start::State::succeeded)
-        RR_ASSERT(line.find("\tsuccess " + start.token) != std::string_view::npos);
+        RR_ASSERT(line.contains("\tsuccess " + start.token));
       const store::HistoryEntry entry = store::entry_of(start);
       RR_ASSERT(is_printable(entry.id + entry.origin.host + entry.state_name()));
       const std::string schedule = store::format_schedule(store::details_of(start));

@@ -285,7 +285,7 @@ const std::vector<Statement<bool>> kExpectations = {
      [](World& w, const Captured& c) { return std::ssize(w.mail.all()) == c.numbers[0]; }},
     {"HOST prints an error",
      [](World& w, const Captured& c) {
-       return std::ranges::count(w.mail.all(), c.hosts.at(0), &Mail::host) > 0;
+       return std::ranges::contains(w.mail.all(), c.hosts.at(0), &Mail::host);
      }},
     {"no lease is lost", [](World& w, const Captured&) { return w.counts.losses == 0; }},
 };

@@ -17,7 +17,7 @@ const std::vector<std::string> kNewKey{"req",    "-newkey",  "ec",
 
 std::vector<std::string> request(const std::vector<std::string>& extra) {
   std::vector<std::string> args = kNewKey;
-  args.insert(args.end(), extra.begin(), extra.end());
+  args.append_range(extra);
   return args;
 }
 

@@ -43,8 +43,8 @@ Cluster::Cluster(std::size_t masters, std::size_t replicas_per_master,
   }
   const auto all_agree = [&](RedisServer& each) {
     const std::string seen = each.command({"CLUSTER", "INFO"}).text;
-    return seen.find("cluster_state:ok") != std::string::npos &&
-           seen.find("cluster_known_nodes:" + std::to_string(count)) != std::string::npos;
+    return seen.contains("cluster_state:ok") &&
+           seen.contains("cluster_known_nodes:" + std::to_string(count));
   };
   for (const auto& each : nodes_) {
     REQUIRE(wait_until([&] { return all_agree(*each); }));

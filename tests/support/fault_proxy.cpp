@@ -64,7 +64,7 @@ bool is_pubsub_message(const std::string& value) {
 /// Whether the digits in [begin, end) are a whole RESP value or the end of HOST:PORT.
 bool is_port_position(const std::string& text, std::size_t begin, std::size_t end) {
   return begin > 0 && (text[begin - 1] == ':' || text[begin - 1] == '\n') &&
-         (end == text.size() || std::string_view("\r@,/").find(text[end]) != std::string::npos);
+         (end == text.size() || std::string_view("\r@,/").contains(text[end]));
 }
 
 }  // namespace

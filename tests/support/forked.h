@@ -26,7 +26,7 @@ namespace redlock::test {
 template <class T>
 class Shared {
  public:
-  Shared() : memory_(map()), value_(new(memory_) T()) {}
+  Shared() : memory_(map()), value_(new (memory_) T()) {}
   Shared(const Shared&) = delete;
   Shared& operator=(const Shared&) = delete;
   ~Shared() { ::munmap(memory_, sizeof(T)); }

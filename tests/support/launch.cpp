@@ -273,7 +273,7 @@ Launch& Launch::under(const std::vector<std::string>& prefix) {
   return *this;
 }
 Launch& Launch::args(const std::vector<std::string>& more) {
-  argv_.insert(argv_.end(), more.begin(), more.end());
+  argv_.append_range(more);
   return *this;
 }
 

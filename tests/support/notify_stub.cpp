@@ -56,7 +56,7 @@ std::size_t NotifyStub::count(const std::string& part) {
   const auto& all = notifications();
   return static_cast<std::size_t>(
       std::count_if(all.begin(), all.end(), [&part](const SystemdNotification& notification) {
-        return notification.text.find(part) != std::string::npos;
+        return notification.text.contains(part);
       }));
 }
 

@@ -110,7 +110,7 @@ std::vector<pid_t> processes_with_env(const std::string& entry) {
   std::vector<pid_t> found;
   const std::string wanted = '\0' + entry + '\0';
   for (const pid_t pid : all_pids()) {
-    if (('\0' + proc_file(pid, "environ")).find(wanted) != std::string::npos) found.push_back(pid);
+    if (('\0' + proc_file(pid, "environ")).contains(wanted)) found.push_back(pid);
   }
   return found;
 }
@@ -127,10 +127,10 @@ void kill_orphans(const std::vector<pid_t>& excluded) {
   const auto sweep = [&excluded] {
     std::vector<pid_t> targets;
     for (const pid_t child : children_of(::getpid())) {
-      if (std::find(excluded.begin(), excluded.end(), child) != excluded.end()) continue;
+      if (std::ranges::contains(excluded, child)) continue;
       targets.push_back(child);
       const std::vector<pid_t> descendants = descendants_of(child);
-      targets.insert(targets.end(), descendants.begin(), descendants.end());
+      targets.append_range(descendants);
     }
     for (const pid_t pid : targets) ::kill(pid, SIGKILL);
     for (const pid_t pid : targets) ::waitpid(pid, nullptr, WNOHANG);

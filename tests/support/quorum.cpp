@@ -9,7 +9,7 @@ namespace redlock::test {
 namespace {
 
 void append(std::vector<std::string>& argv, const std::vector<std::string>& more) {
-  argv.insert(argv.end(), more.begin(), more.end());
+  argv.append_range(more);
 }
 
 }  // namespace

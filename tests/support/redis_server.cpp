@@ -134,7 +134,7 @@ std::vector<std::string> RedisServer::command_line() const {
     return args;
   }
   args.insert(args.end(), {"--port", std::to_string(port_), "--bind"});
-  args.insert(args.end(), options_.addresses.begin(), options_.addresses.end());
+  args.append_range(options_.addresses);
   const auto option = [&args](const std::string& name, const std::string& value) {
     args.push_back("--" + name);
     args.push_back(value);
@@ -147,7 +147,7 @@ std::vector<std::string> RedisServer::command_line() const {
   option("dir", directory_.path());
   option("logfile", directory_.file("log"));
   if (!options_.password.empty()) option("requirepass", options_.password);
-  args.insert(args.end(), options_.arguments.begin(), options_.arguments.end());
+  args.append_range(options_.arguments);
   return args;
 }
 
@@ -264,7 +264,7 @@ void RedisServer::restart_empty() {
 
 void RedisServer::restart_empty_with(const std::vector<std::string>& arguments) {
   const std::vector<std::string> usual = options_.arguments;
-  options_.arguments.insert(options_.arguments.end(), arguments.begin(), arguments.end());
+  options_.arguments.append_range(arguments);
   restart_empty();
   options_.arguments = usual;
 }

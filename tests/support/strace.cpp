@@ -17,7 +17,7 @@ std::vector<std::string> strace_prefix(const std::string& log,
   // strace -D is killed by SIGALRM if its tracer takes more than 3 s to attach.
   std::vector<std::string> args{"env", "--ignore-signal=ALRM", "strace", "-D", "-f", "-q", "-o",
                                 log};
-  args.insert(args.end(), options.begin(), options.end());
+  args.append_range(options);
   return args;
 }
 

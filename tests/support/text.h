@@ -9,7 +9,7 @@
 namespace redlock::test {
 
 inline bool contains(const std::string& text, const std::string& part) {
-  return text.find(part) != std::string::npos;
+  return text.contains(part);
 }
 
 /// `text` with each `from`, which must not be empty, replaced by `to`.

@@ -48,9 +48,9 @@ Launch Unprivileged::launch(const std::vector<std::string>& argv) const {
 Launch Unprivileged::job(const RedisServer& server, const std::vector<std::string>& options,
                          const std::vector<std::string>& command) const {
   std::vector<std::string> argv{binary_, "-r", server.url()};
-  argv.insert(argv.end(), options.begin(), options.end());
+  argv.append_range(options);
   argv.emplace_back("job");
-  argv.insert(argv.end(), command.begin(), command.end());
+  argv.append_range(command);
   return launch(argv);
 }
 

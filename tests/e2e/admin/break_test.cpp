@@ -46,7 +46,7 @@ TEST_CASE("--break fails if one of three servers cannot be read and another cann
   quorum[0].command({"ACL", "SETUSER", "u", "on", ">pw", "~*", "+@all", "-get"});
   quorum.set_url(0, quorum[0].url("u:pw"));
   const Gateway gateway(quorum[1].port(), [](const Gateway::Command& command, bool) {
-    return std::ranges::count(command, "other") > 0 ? std::nullopt : std::optional(command);
+    return std::ranges::contains(command, "other") ? std::nullopt : std::optional(command);
   });
   quorum.set_url(1, gateway.url());
   // As for a run, one denial among three servers does not determine the status.

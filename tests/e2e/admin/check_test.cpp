@@ -137,7 +137,7 @@ TEST_CASE("--check fails if any script of a run fails or has a wrong result, and
 TEST_CASE("--check deletes its keys after it has lost the connection") {
   RedisServer server;
   const Gateway gateway(server.port(), [](const Gateway::Command& command, bool) {
-    const bool cuts = std::ranges::count(command, store::scripts::kReadHistory) > 0;
+    const bool cuts = std::ranges::contains(command, store::scripts::kReadHistory);
     return cuts ? std::nullopt : std::optional(command);
   });
   CHECK_EXIT(check(gateway.url()), exit_with(69));

@@ -248,7 +248,7 @@ TEST_CASE("a job can be paused and resumed during a slot migration") {
 TEST_CASE("a run does not start while a slot migration hides the pause key") {
   Cluster cluster(1);
   const Gateway gateway(cluster.owner(kJobKey).port(), [](const Gateway::Command& command, bool) {
-    return std::ranges::count(command, kJobPause) > 0 && std::ranges::count(command, kJobKey) > 0
+    return std::ranges::contains(command, kJobPause) && std::ranges::contains(command, kJobKey)
                ? Gateway::failing_command("TRYAGAIN Multiple keys request")
                : command;
   });

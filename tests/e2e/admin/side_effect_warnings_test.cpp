@@ -418,7 +418,7 @@ TEST_CASE("ordinary use is silent with a restricted ACL") {
     Fleet fleet(1);
     fleet.cron("job");
     Args rules{"ACL", "SETUSER", "cron", "on", ">secret"};
-    for (const Args& part : {keys, commands}) rules.insert(rules.end(), part.begin(), part.end());
+    for (const Args& part : {keys, commands}) rules.append_range(part);
     fleet.quorum[0].command(rules);
     const VirtualTime restricted({"-q", "-r", fleet.quorum[0].url("cron:secret")}, {});
     for (const Args& command : {Args{"--resume", "job"}, Args{"--pause", "1h", "job"},

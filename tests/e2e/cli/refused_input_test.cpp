@@ -60,7 +60,7 @@ struct Host {
     CHECK_MESSAGE(!contains(result.err, kSecret), result.err);
     for (const std::string& part : parts) CHECK_MESSAGE(contains(result.err, part), result.err);
     // No host can be running a line that the previous release refuses too.
-    const bool concerns_other_hosts = std::ranges::count(parts, kAllHosts) > 0;
+    const bool concerns_other_hosts = std::ranges::contains(parts, kAllHosts);
     CHECK_MESSAGE(contains(result.err, "all hosts") == concerns_other_hosts, result.err);
   }
 
@@ -128,7 +128,7 @@ TEST_CASE_FIXTURE(Host, "an empty server or configuration path is refused even b
   const std::string url = server.url();
   for (const Args& action : {kJob, Args{"--pause", "1h", "job"}}) {
     Args args{"-r", url, "--config", ""};
-    args.insert(args.end(), action.begin(), action.end());
+    args.append_range(action);
     check_refused(args, {"--config: the path is empty", "/dev/null"});
     check_refused(action, {"REDLOCK_RUN_CONFIG is empty"},
                   {{"REDLOCK_RUN_CONFIG", ""}, {"REDLOCK_RUN_REDIS", url}});

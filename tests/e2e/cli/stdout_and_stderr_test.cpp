@@ -90,7 +90,7 @@ TEST_CASE("-vv never shows a password") {
   const ProcessResult result = redlock({"-vv", "-r", server.url(":s3cret"), "job", "true"}).run();
   CHECK_EXIT(result, exit_with(0));
   CHECK(result.err != "");
-  CHECK(result.err.find("s3cret") == std::string::npos);
+  CHECK(!result.err.contains("s3cret"));
 }
 
 TEST_CASE("control characters of a name or holder do not reach the terminal") {
@@ -100,7 +100,7 @@ TEST_CASE("control characters of a name or holder do not reach the terminal") {
   const ProcessResult result = redlock(server, {name, "true"}).run();
   CHECK_REFUSED(result);
   CHECK(line_count(result.err) == 1);
-  CHECK(result.err.find('\033') == std::string::npos);
+  CHECK(!result.err.contains('\033'));
 }
 
 /// Runs a job that floods stderr (`err`) and logs heartbeats, then pauses the server.

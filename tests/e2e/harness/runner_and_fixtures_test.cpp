@@ -103,7 +103,7 @@ TEST_CASE("a launched program starts with exactly the requested process state") 
   CAPTURE(text);
   CHECK(text.find("fd 0 /dev/null\nfd 2 ") == 0);
   CHECK(contains(text, "fd 7 pipe:"));
-  CHECK(text.find("\nfd 3 ") == std::string::npos);
+  CHECK(!text.contains("\nfd 3 "));
   CHECK(contains(text, "cwd /usr\n"));
   CHECK(contains(text, "umask 27\n"));
   CHECK(contains(text, "ignored 10\nblocked 12\n"));

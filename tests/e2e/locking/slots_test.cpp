@@ -82,9 +82,9 @@ TEST_CASE("--slots N allows exactly N concurrent holders across the nodes of a R
   const Cluster cluster(3);
   const StartJob start = [&cluster](const Options& options, const Options& actions) {
     Options args{"-r", cluster.url()};
-    args.insert(args.end(), options.begin(), options.end());
+    args.append_range(options);
     args.insert(args.end(), {"job", probe()});
-    args.insert(args.end(), actions.begin(), actions.end());
+    args.append_range(actions);
     return redlock(args);
   };
   check_all_slots_held(start);

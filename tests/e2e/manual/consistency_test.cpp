@@ -60,7 +60,7 @@ std::string expected_texts() {
       const auto has = [&line](const char* word) { return contains(line, word); };
       if (has("TEST_CASE") || has("SUBCASE") || has("!contains") || has("_FALSE")) continue;
       for (std::string_view rest = line; !rest.empty();) {
-        if (take_field(rest, "\"").find("//") != std::string_view::npos) break;
+        if (take_field(rest, "\"").contains("//")) break;
         texts.append(take_field(rest, "\"")).append("\n");
       }
     }

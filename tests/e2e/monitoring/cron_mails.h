@@ -30,7 +30,7 @@ inline const std::string kNoState =
 inline const std::string kBlocked = phrase::kWasSkipped + ": " + phrase::kTakenByOtherWork;
 
 inline Args operator+(Args args, const Args& more) {
-  args.insert(args.end(), more.begin(), more.end());
+  args.append_range(more);
   return args;
 }
 

@@ -337,7 +337,7 @@ TEST_CASE("the state of a job is unknown if only the request for its pause fails
   CHECK_EXIT(redlock(server, {"--pause", "1h", "job"}).run(), exit_with(0));
   server.del(kJobKey);  // it has a copy of the pause
   const Gateway gateway(server.port(), [](const Args& command, bool) {
-    const bool reads_pause = std::ranges::count(command, kJobPause) > 0;
+    const bool reads_pause = std::ranges::contains(command, kJobPause);
     return reads_pause ? Gateway::failing_command("ERR injected") : command;
   });
 

@@ -306,7 +306,7 @@ TEST_CASE("--within exits 0 after a recent success, 1 without one, and 69 if the
   RedisServer server;
   const auto query = [&server](const StringList& more) {
     StringList args{"--within", "1h", "--history"};
-    args.insert(args.end(), more.begin(), more.end());
+    args.append_range(more);
     return redlock(server, args).run();
   };
   const ProcessResult never = query({"job"});

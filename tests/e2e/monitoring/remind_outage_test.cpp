@@ -32,7 +32,7 @@ const std::string kYearly = "30 2 7 1 *";
 const std::string kStillQuorum = "; the other servers still form a quorum";
 
 Args operator+(Args args, const Args& more) {
-  args.insert(args.end(), more.begin(), more.end());
+  args.append_range(more);
   return args;
 }
 

@@ -67,7 +67,7 @@ void check_listings(
                                                   : store::pause_key(lock);
       CHECK_EXIT(run(job), exit_with(0));
       for (RedisServer* server : servers_of(key)) damage(*server, key, kind);
-      if (std::ranges::count(kPartsWithResult, part) > 0) damages.push_back({job, part, key});
+      if (std::ranges::contains(kPartsWithResult, part)) damages.push_back({job, part, key});
     }
   }
 

@@ -21,7 +21,7 @@ TEST_CASE("skip: exits as if the lock were held and prints the cause to stderr")
   const std::vector<std::string> job{"job", probe(), "touch", dir.file("ran")};
   const auto run = [&](std::vector<std::string> options) {
     options.insert(options.begin(), {"-r", url});
-    options.insert(options.end(), job.begin(), job.end());
+    options.append_range(job);
     return redlock(options).run();
   };
   const ProcessResult skipped = run({"--on-error", "skip", "-E", "0"});

@@ -180,7 +180,7 @@ void check_late_set_is_undone(const std::vector<std::string>& options) {
   quorum[2].set_px(kJobKey, "other", 60'000);
   proxy.delay(milliseconds(600));
   std::vector<std::string> all{"--ttl", "3s", "--node-timeout", "100ms"};
-  all.insert(all.end(), options.begin(), options.end());
+  all.append_range(options);
   const ProcessResult result = probe_job(quorum, all, {"exit", "11"}).run();
   CHECK(result.termination != exit_with(11));
   CHECK(wait_until([&quorum] { return quorum[0].exists(kJobFence); }));  // the SET has arrived

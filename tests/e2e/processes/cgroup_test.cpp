@@ -36,7 +36,7 @@ struct CgroupJob {
 
   Run start(const std::vector<std::string>& wrapper = {}) {
     std::vector<std::string> arguments{"--ttl", "2s", "--cgroup", parent.path(), "job"};
-    arguments.insert(arguments.end(), wrapper.begin(), wrapper.end());
+    arguments.append_range(wrapper);
     arguments.push_back(probe());
     Run run = redlock(server, arguments)
                   .args({"enter", log, "first", "spawn", "daemon", log, "first", "spawn", "session",

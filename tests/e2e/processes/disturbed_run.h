@@ -152,7 +152,7 @@ class Trial {
     if (read("runner").empty()) return false;
     if (exists(dir_.file("ready"))) return true;
     const bool is_early = scenario_.action == Action::kill_runner_early && point_;
-    return is_early && std::ranges::count(points(), *point_) > 0;
+    return is_early && std::ranges::contains(points(), *point_);
   }
 
   void act() {

@@ -41,7 +41,7 @@ struct RootJob {
 
   Launch launch(const Args& more = {}, const std::string& script = R"("$@"; true)") const {
     Args options{"-q", "--ttl", "3s", "--max-run", "2s"};
-    options.insert(options.end(), more.begin(), more.end());
+    options.append_range(more);
     return user.job(server, options,
                     {"sh", "-c", script, "sh", user.setuid_probe(), "become-root", "touch",
                      user.file("in"), "await", user.file("go")});
@@ -168,7 +168,7 @@ TEST_CASE("the keeper sends no notifications") {
   job.check_lock_is_renewed();
 
   CHECK(systemd.count("STOPPING=1") == 1);
-  CHECK(std::ranges::count(systemd.notifications(), keeper, &SystemdNotification::sender) == 0);
+  CHECK(!std::ranges::contains(systemd.notifications(), keeper, &SystemdNotification::sender));
 }
 
 TEST_CASE("a daemon that survives gets no keeper, so the lock expires") {

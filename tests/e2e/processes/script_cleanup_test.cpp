@@ -109,7 +109,7 @@ Args nested(const std::vector<Args>& runs, const std::string& shell, const std::
   Args arguments;
   for (const Args& run : runs) {
     if (!arguments.empty()) arguments.insert(arguments.end(), {binary(), "-q", "-w", "inf"});
-    arguments.insert(arguments.end(), run.begin(), run.end());
+    arguments.append_range(run);
   }
   arguments.insert(arguments.end(), {shell, "-c", script});
   return arguments;
@@ -213,7 +213,7 @@ void start_and_terminate(std::list<Job>& jobs, Stop stop, const Args& command) {
       "\"$@\" & wait";
   const std::string leftover = stop == Stop::term ? "--leftover=kill" : "--leftover=wait";
   Args arguments = {"--ttl=30s", leftover, "job", "sh", "-c", script, "sh"};
-  arguments.insert(arguments.end(), command.begin(), command.end());
+  arguments.append_range(command);
 
   Job& job = jobs.emplace_back(stop, arguments);
   job.wait_for("ready");
@@ -310,7 +310,7 @@ TEST_CASE("a stop of the session does not affect a run that the job has detached
 
   for (const Args& deployment : deployments) {
     Args arguments = {"--ttl=30s", "--leftover=kill", "job"};
-    arguments.insert(arguments.end(), deployment.begin(), deployment.end());
+    arguments.append_range(deployment);
     arguments.insert(arguments.end(), {binary(), service, cleanup});
     Job job(Stop::term, arguments);
     CHECK_EXIT(job.run().wait(), exit_with(0));

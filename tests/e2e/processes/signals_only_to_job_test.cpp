@@ -81,7 +81,7 @@ class AuditedJob {
  public:
   explicit AuditedJob(const std::vector<std::string>& options) {
     std::vector<std::string> all{"-w", "20s", "--ttl", "6s", "-k", "1s"};
-    all.insert(all.end(), options.begin(), options.end());
+    all.append_range(options);
     std::vector<std::string> actions{"enter", log_, "job"};
     for (const std::string& shape : kCommonProcessKinds) {
       actions.insert(actions.end(), {"spawn", shape, log_, "job"});

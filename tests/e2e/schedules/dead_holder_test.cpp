@@ -21,7 +21,7 @@ const Args kFrequent{"--schedule", "*/5 * * * *"};
 const Args kNightly{"--schedule", "30 2 * * *"};
 
 Args operator+(Args args, const Args& more) {
-  args.insert(args.end(), more.begin(), more.end());
+  args.append_range(more);
   return args;
 }
 

@@ -31,7 +31,7 @@ std::time_t due() {
 Args limit(const std::string& max_delay, const Args& more = {}) {
   Args args{"-q", "--schedule", "0 " + std::to_string(due() / 3600 % 24) + " * * *", "--max-delay",
             max_delay};
-  args.insert(args.end(), more.begin(), more.end());
+  args.append_range(more);
   return args;
 }
 

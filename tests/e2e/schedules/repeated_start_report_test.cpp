@@ -130,7 +130,7 @@ TEST_CASE("a run on a terminal is not a repeated start") {
 TEST_CASE("other hosts and lines that poll stay silent, and a skip costs them one request") {
   for (const Args& polling : {Args{}, Args{"--max-delay", "inf"}, Args{"--attempts", "2"}}) {
     Args options = kNightly;
-    options.insert(options.end(), polling.begin(), polling.end());
+    options.append_range(polling);
     Line line(options);
     for (int day = 0; day < 3; ++day) {
       line.quorum[0].reset_counters();

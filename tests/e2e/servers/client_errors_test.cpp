@@ -151,7 +151,7 @@ TEST_CASE("sending a password to a server that has none is an error and acquires
 
 void add_user(RedisServer& server, const std::vector<std::string>& rules) {
   std::vector<std::string> command = {"ACL", "SETUSER", "ann", "on", ">pw"};
-  command.insert(command.end(), rules.begin(), rules.end());
+  command.append_range(rules);
   REQUIRE(server.command(command).text == "OK");
 }
 

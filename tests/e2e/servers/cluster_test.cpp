@@ -16,7 +16,7 @@ namespace {
 
 Launch run_at(const std::string& url, const std::vector<std::string>& args) {
   std::vector<std::string> arguments{"-r", url};
-  arguments.insert(arguments.end(), args.begin(), args.end());
+  arguments.append_range(args);
   return redlock(arguments);
 }
 
@@ -275,7 +275,7 @@ void check_inspection_at_stage(Cluster& cluster, unsigned stage) {
   CHECK(output_at(url, {"--status", name}, 0).starts_with(name + ": free\n"));
   CHECK(output_at(url, {"--list", "--json"}, 0) == "[]\n");
   for (RedisServer* node : {&source, &target}) {
-    CHECK(std::ranges::count(node->keys(), key) == 0);
+    CHECK(!std::ranges::contains(node->keys(), key));
     node->command({"FLUSHALL"});
   }
 }

@@ -61,7 +61,7 @@ TEST_CASE("a server below the minimum uptime does not grant the lock or write an
   NodeDriver driver(server.url(), min_uptime_options(Duration::seconds(3600)));
   const Outcome outcome = driver.outcome(driver.acquire());
   CHECK(outcome.reply_code == ReplyCode::below_min_uptime);
-  CHECK(outcome.reason.find("--min-uptime") != std::string::npos);
+  CHECK(outcome.reason.contains("--min-uptime"));
   CHECK(server.keys().empty());
 }
 

@@ -198,7 +198,7 @@ void use_pause_and_break(Fleet& fleet) {
 
 void use_nesting(Fleet& fleet) {
   Args args{"nested", binary()};
-  args.insert(args.end(), fleet.options.begin(), fleet.options.end());
+  args.append_range(fleet.options);
   args.insert(args.end(), {"nested", "echo", "inner"});
   CHECK(fleet.run(args).out == "inner\n");
 }

@@ -224,7 +224,7 @@ TEST_CASE("a waiter without queue or Pub/Sub permissions is not subscribed and r
   REQUIRE(holder.outcome(holder.acquire()).reply_code == ReplyCode::granted);
   const auto queue_with = [&server](const std::vector<std::string>& rules) {
     std::vector<std::string> command = {"ACL", "SETUSER", "ann", "reset", "on", ">pw"};
-    command.insert(command.end(), rules.begin(), rules.end());
+    command.append_range(rules);
     REQUIRE(server.command(command).text == "OK");
     QueueClient client(server.url("ann:pw"), 1);
     Outcome outcome = client.outcome(client.queue());
@@ -261,7 +261,7 @@ TEST_CASE("an out-of-memory server rejects new waiters but still notifies queued
   const Outcome refused = late.outcome(late.queue());
   CHECK(refused.reply_code == ReplyCode::held);
   CHECK_FALSE(refused.queue_entry.subscribed);
-  CHECK(refused.reason.find("OOM") != std::string::npos);
+  CHECK(refused.reason.contains("OOM"));
   CHECK(holder.outcome(holder.hand_over()).reply_code == ReplyCode::granted);
   CHECK(waiter.poll_until([&waiter] { return waiter.calls == QueueNotifications{"go"}; }));
 }

@@ -25,7 +25,7 @@ struct Service {
 };
 
 bool is_one_of(const std::string& arg, const Command& values) {
-  return std::find(values.begin(), values.end(), arg) != values.end();
+  return std::ranges::contains(values, arg);
 }
 
 Gateway::Rule without(const Command& commands) {
@@ -122,9 +122,9 @@ class ServiceHandoff {
  private:
   Launch job(const Command& options, const Command& command) const {
     Command args{"-r", gateway_.url(), "--ttl", "4s", "-k", "400ms"};
-    args.insert(args.end(), options.begin(), options.end());
+    args.append_range(options);
     args.emplace_back("job");
-    args.insert(args.end(), command.begin(), command.end());
+    args.append_range(command);
     return redlock(args);
   }
 

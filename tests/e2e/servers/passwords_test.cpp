@@ -178,7 +178,7 @@ void check_password_rotation(const std::vector<std::string>& options, const std:
   const std::string go = dir.file("go");
   change("first");
   std::vector<std::string> all{"--user", "cron", "--ttl", "3s"};
-  all.insert(all.end(), options.begin(), options.end());
+  all.append_range(options);
   Run run = probe_job(server, all, {"await", go}).start();
   REQUIRE(wait_until([&] { return server.exists(kJobKey); }));
   for (const std::string password : {"second", "third"}) {
@@ -213,7 +213,7 @@ TEST_CASE("password sources use the initial working directory and do not consume
       {"--password-file", "relative"}, {"--password-command", "cat > /dev/null; cat relative"}};
   for (const std::vector<std::string>& source : sources) {
     std::vector<std::string> options{"--ttl", "3s"};
-    options.insert(options.end(), source.begin(), source.end());
+    options.append_range(source);
     Run run = probe_job(server, options, {"await", go}).cwd(dir.path()).start();
     REQUIRE(wait_until([&] { return server.exists(kJobKey); }));
     server.disconnect_clients();

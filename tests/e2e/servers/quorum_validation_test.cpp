@@ -16,7 +16,7 @@ ProcessResult refused(const std::vector<std::string>& urls, const std::vector<st
   const TempDir dir;
   std::vector<std::string> args;
   for (const std::string& url : urls) args.insert(args.end(), {"-r", url});
-  args.insert(args.end(), options.begin(), options.end());
+  args.append_range(options);
   args.insert(args.end(), {"job", "touch", dir.file("ran")});
   const ProcessResult result = redlock(args).run();
   CHECK_EXIT(result, exit_with(code));

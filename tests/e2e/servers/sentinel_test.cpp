@@ -15,7 +15,7 @@ Launch job(const std::string& url, std::vector<std::string> options,
            const std::vector<std::string>& actions) {
   options.insert(options.begin(), {"-r", url});
   options.insert(options.end(), {"job", probe()});
-  options.insert(options.end(), actions.begin(), actions.end());
+  options.append_range(actions);
   return redlock(options);
 }
 
@@ -203,7 +203,7 @@ TEST_CASE("--wait-replicas leaves no lock key after a permission error, a timeou
   RedisServer server({.password = "admin"});
   const auto run = [&](const std::vector<std::string>& options) {
     std::vector<std::string> all{"--wait-replicas", "1"};
-    all.insert(all.end(), options.begin(), options.end());
+    all.append_range(options);
     return job(server.url("cron:pw"), all, {});
   };
   const std::vector<std::string> permissions{"ACL", "SETUSER", "cron", "reset", "on",

@@ -200,8 +200,7 @@ TEST_CASE("JSON lines contain the lock name and remain valid when truncated") {
     REQUIRE(writes.size() == 1);
     CHECK(writes[0].size() <= 4096);
     CHECK(writes[0].starts_with("{\"time\":\"20"));
-    CHECK(writes[0].find("\"level\":\"warning\",\"name\":\"job\",\"message\":\"") !=
-          std::string::npos);
+    CHECK(writes[0].contains("\"level\":\"warning\",\"name\":\"job\",\"message\":\""));
     CHECK(writes[0].ends_with("\"}\n"));
   }
 }

@@ -106,7 +106,7 @@ TEST_CASE("RR_ASSERT prints the condition and location and exits only on failure
   text.resize(static_cast<std::size_t>(got));
   CAPTURE(text);
   CHECK(text.starts_with("redlock-run: internal error: 1 + 1 == 3 at "));
-  CHECK(text.find("result_and_strong_types_test.cpp:") != std::string::npos);
+  CHECK(text.contains("result_and_strong_types_test.cpp:"));
 }
 
 TEST_CASE("UniqueFd closes its descriptor on destruction") {

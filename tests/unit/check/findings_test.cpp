@@ -131,7 +131,7 @@ TEST_CASE("missing persistence is a warning even if --min-uptime covers the ttl"
   with_min_uptime.lock.min_uptime = with_min_uptime.lock.timing.ttl;
   REQUIRE(faults(facts, with_min_uptime).size() == 1);
   for (const config::Config& config : {default_config(), with_min_uptime})
-    CHECK(faults(facts, config)[0].find("can run again despite --schedule") != std::string::npos);
+    CHECK(faults(facts, config)[0].contains("can run again despite --schedule"));
   facts.info = info("uptime_in_seconds:3\nmaxmemory_policy:noeviction\naof_enabled:0\n");
   CHECK(faults(facts, with_min_uptime).size() == 2);
 }
@@ -159,7 +159,7 @@ TEST_CASE("a setting that INFO does not show is unknown, and no change to it is 
   CHECK(found[0].starts_with("eviction: unknown"));
   CHECK(found[1].starts_with("persistence: unknown"));
   CHECK(found[2].starts_with("uptime: unknown"));
-  for (const std::string& text : found) CHECK(text.find("CONFIG") == std::string::npos);
+  for (const std::string& text : found) CHECK(!text.contains("CONFIG"));
   CHECK(summary_of(facts) == "redis 4.0.0, master");
 }
 
@@ -180,8 +180,8 @@ TEST_CASE("the advice to keep a setting names the configuration file, or else th
     REQUIRE(found.size() == 2);
     for (const std::string& text : found) {
       const std::string place = file.empty() ? "the server's command line" : file;
-      CHECK(text.find("to the end of " + place) != std::string::npos);
-      CHECK(text.find("CONFIG REWRITE") == std::string::npos);
+      CHECK(text.contains("to the end of " + place));
+      CHECK(!text.contains("CONFIG REWRITE"));
     }
   }
 }
@@ -207,7 +207,7 @@ TEST_CASE("with an occurrence, eviction and missing persistence warn of a repeat
   config.lock.occurrence.id = "v1";
   const std::vector<std::string> found = faults(facts, config);
   REQUIRE(found.size() == 2);
-  for (const std::string& text : found) CHECK(text.find("job can run again") != std::string::npos);
+  for (const std::string& text : found) CHECK(text.contains("job can run again"));
   CHECK(faults(good_server(), config).empty());
 
   facts.info = info("uptime_in_seconds:90000\nmaxmemory:9\nmaxmemory_policy:volatile-lru\n");

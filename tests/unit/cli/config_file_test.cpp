@@ -105,7 +105,7 @@ TEST_CASE_FIXTURE(Fixture, "a trailing comment is removed where it is unambiguou
   CHECK(options.tree.cgroup == "auto");
   CHECK(options.output.result_file == "/a # b");
   for (const std::string urls : {"# none", "redis://a ; redis://b", "redis://u:1 #2@h"}) {
-    CHECK(usage_error("redis = " + urls).find(":1: redis: ") != std::string::npos);
+    CHECK(usage_error("redis = " + urls).contains(":1: redis: "));
   }
 }
 
@@ -151,8 +151,8 @@ TEST_CASE_FIXTURE(Fixture, "an error in the file has status 78 and names the fil
         path + ":1: unknown configuration key; " + test::phrase::kDidYouMean + "ttl?");
   CHECK(usage_error("ttl 5\n") == path + ":1: syntax error; expected key = value");
   CHECK(usage_error("redis = localhost\n").starts_with(path + ":1: redis: "));
-  CHECK(usage_error("prefix = \"app:\"\n").find("without quotes") != std::string::npos);
-  CHECK(usage_error("prefix = app: # ours\n").find("lines of their own") != std::string::npos);
+  CHECK(usage_error("prefix = \"app:\"\n").contains("without quotes"));
+  CHECK(usage_error("prefix = app: # ours\n").contains("lines of their own"));
   CHECK(usage_error("password = x\n").ends_with(":PASSWORD@HOST, or password-file = FILE"));
   CHECK(usage_error("status = 1\n").starts_with(path + ":1: unknown configuration key"));
 }

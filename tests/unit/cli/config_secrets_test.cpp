@@ -77,11 +77,11 @@ TEST_CASE(
     const std::string key = line.substr(0, line.size() - 1);
     for (const std::string& secret : kLinesWithSecret) {
       // Without a URL or a key, a password cannot be distinguished from a path or a user name.
-      const bool is_recognizable = secret.find("password-file") == std::string::npos &&
+      const bool is_recognizable = !secret.contains("password-file") &&
                                    !secret.starts_with("password:") && !secret.starts_with(kSecret);
       for (const std::string& text : {line + secret, line + " " + secret, key + secret}) {
         const std::string visible = visible_text(dir, text, !is_recognizable);
-        CHECK_MESSAGE(visible.find(kSecretPart) == std::string::npos, text, " -> ", visible);
+        CHECK_MESSAGE(!visible.contains(kSecretPart), text, " -> ", visible);
       }
     }
   }
@@ -104,7 +104,7 @@ TEST_CASE("no error about a mutated configuration file shows a password") {
       text.replace(at, random() % 2, random() % 2, pick(punctuation));
     }
     const std::string visible = visible_text(dir, text, /*errors_only=*/true);
-    REQUIRE_MESSAGE(visible.find(kSecretPart) == std::string::npos, text, " -> ", visible);
+    REQUIRE_MESSAGE(!visible.contains(kSecretPart), text, " -> ", visible);
   }
 }
 

@@ -12,13 +12,13 @@ namespace {
 TEST_CASE("-h fits in 24 lines and lists the common options") {
   const std::string text = text_of(Information::short_help);
   for (const std::string option : {"schedule", "once-for", "pause", "resume", "acknowledge"})
-    CHECK_MESSAGE(text.find("\n  --" + option + " ") != std::string::npos, option);
+    CHECK_MESSAGE(text.contains("\n  --" + option + " "), option);
   CHECK(std::count(text.begin(), text.end(), '\n') <= 24);
 }
 
 TEST_CASE("-h and --help say where the manual is on a host without the man pages") {
   for (const Information help : {Information::short_help, Information::long_help})
-    CHECK(text_of(help).find("man/ in the source tree") != std::string::npos);
+    CHECK(text_of(help).contains("man/ in the source tree"));
 }
 
 TEST_CASE("-h and --help fit in 80 columns") {

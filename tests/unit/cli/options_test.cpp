@@ -264,7 +264,7 @@ TEST_CASE("COMMAND is preserved byte for byte after one optional --") {
   CHECK(parse_valid({"job", "--", "--", "x"}).tree.command == Words{"--", "x"});
   const Words odd = {"printf", "[0-9]", "--bogus", "", "--", "-n", "--ttl", "\xff\n"};
   Words args = {"-q", "job"};
-  args.insert(args.end(), odd.begin(), odd.end());
+  args.append_range(odd);
   CHECK(parse_valid(args).tree.command == odd);
   CHECK(parse_valid(args).lock.timing.ttl == Duration::seconds(30));
   CHECK(parse_valid({"job", "--", "-c", "x"}).tree.command == Words{"-c", "x"});

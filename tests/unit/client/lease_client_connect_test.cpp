@@ -79,7 +79,7 @@ TEST_CASE("names are resolved again for every connection") {
 TEST_CASE("when DNS fails, renewals use the cached address but acquires do not") {
   std::size_t renewals = 0;  // by the server's thread only
   FakeRedis server([&renewals](const FakeRedis::Command& command) {
-    const bool renews = command[0] == "EVAL" && command[1].find("PEXPIRE") != std::string::npos;
+    const bool renews = command[0] == "EVAL" && command[1].contains("PEXPIRE");
     if (!renews) return FakeResponse{kGranted};
     return FakeResponse{resp::array({resp::integer(1), resp::integer(0)}), ++renewals == 1};
   });

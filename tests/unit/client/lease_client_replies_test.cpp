@@ -52,7 +52,7 @@ TEST_CASE("a negative uptime is below the minimum and is reported as a clock cha
     const Outcome outcome =
         store::parse_reply(core::RequestKind::acquire, below_min_uptime).outcome;
     CHECK(outcome.reply_code == ReplyCode::below_min_uptime);
-    CHECK(outcome.reason.find("the server's clock was set back") != std::string::npos);
+    CHECK(outcome.reason.contains("the server's clock was set back"));
   }
 }
 
@@ -136,14 +136,12 @@ TEST_CASE("error replies are classified identically for every kind of request") 
       CHECK(result.outcome.reply_code == row.reply_code);
       CHECK(result.connection_kept == row.kept);
       const std::string expected = row.expected.empty() ? row.text : row.expected;
-      CHECK_MESSAGE(result.outcome.reason.find(expected) != std::string::npos,
-                    result.outcome.reason);
-      CHECK(result.outcome.reason.find("0123") == std::string::npos);
+      CHECK_MESSAGE(result.outcome.reason.contains(expected), result.outcome.reason);
+      CHECK(!result.outcome.reason.contains("0123"));
       // Once for each HistoryKey.
       const bool falls_back = row.text.starts_with("CROSSSLOT") && kind != RequestKind::renew;
       // A release is repeated without the denied key, so that it still frees the lock.
-      const bool omits_key =
-          row.text.find("can't access") != std::string::npos && kind == RequestKind::release;
+      const bool omits_key = row.text.contains("can't access") && kind == RequestKind::release;
       CHECK(result.commands == (falls_back ? 3 : omits_key ? 2 : 1));
     }
   }
@@ -176,14 +174,14 @@ TEST_CASE("a server without EVAL is queried with ROLE") {
   for (const RequestKind kind : kKinds) {
     const Exchange by_sentinel = exchange_with(kind, no_eval, sentinel);
     CHECK(by_sentinel.outcome.reply_code == ReplyCode::is_sentinel);
-    CHECK(by_sentinel.outcome.reason.find("Sentinel") != std::string::npos);
+    CHECK(by_sentinel.outcome.reason.contains("Sentinel"));
     for (const std::string& role :
          {resp::array({resp::bulk("master")}), resp::error("ERR unknown command 'ROLE'"),
           resp::error("NOPERM this user has no permissions to run the 'role' command")}) {
       const Exchange by_other = exchange_with(kind, no_eval, role);
       CHECK(by_other.outcome.reply_code == ReplyCode::refused);
-      CHECK(by_other.outcome.reason.find("+eval") != std::string::npos);
-      CHECK(by_other.outcome.reason.find("secret") == std::string::npos);
+      CHECK(by_other.outcome.reason.contains("+eval"));
+      CHECK(!by_other.outcome.reason.contains("secret"));
       CHECK(by_other.commands == 2);
       CHECK(by_other.connection_kept);
     }
@@ -234,7 +232,7 @@ TEST_CASE("with slots, the outcome lists every holder and describes the first sl
   const auto slots = [](std::vector<std::string> elements) {
     std::vector<std::string> reply{resp::integer(0), resp::integer(900), resp::bulk("b"),
                                    resp::bulk("")};
-    reply.insert(reply.end(), elements.begin(), elements.end());
+    reply.append_range(elements);
     return exchange_with(RequestKind::acquire, resp::array(reply)).outcome;
   };
   const Outcome taken = slots({resp::integer(-1), resp::bulk("a"), resp::integer(900),
@@ -255,7 +253,7 @@ TEST_CASE("a grant may list the holder of every slot, after the previous run") {
   const auto granted = [](std::vector<std::string> elements) {
     std::vector<std::string> reply{resp::integer(1), resp::bulk("7"), resp::bulk("abc"),
                                    resp::bulk("")};
-    reply.insert(reply.end(), elements.begin(), elements.end());
+    reply.append_range(elements);
     return exchange_with(RequestKind::acquire, resp::array(reply)).outcome;
   };
   const Outcome listed = granted({resp::bulk("a"), resp::bulk(""), resp::bulk(token_text(3))});
@@ -285,13 +283,13 @@ TEST_CASE("the failure codes of the acquire script are parsed") {
   const Outcome below_min_uptime =
       exchange_with(RequestKind::acquire, "*2\r\n:-5\r\n:7\r\n").outcome;
   CHECK(below_min_uptime.reply_code == ReplyCode::below_min_uptime);
-  CHECK(below_min_uptime.reason.find("7s") != std::string::npos);
-  CHECK(below_min_uptime.reason.find("--min-uptime") != std::string::npos);
+  CHECK(below_min_uptime.reason.contains("7s"));
+  CHECK(below_min_uptime.reason.contains("--min-uptime"));
   CHECK(exchange_with(RequestKind::acquire, "*1\r\n:-3\r\n").outcome.reply_code ==
         ReplyCode::failed);
   const Outcome bad_counter = exchange_with(RequestKind::acquire, "*1\r\n:-4\r\n").outcome;
   CHECK(bad_counter.reply_code == ReplyCode::misconfigured);
-  CHECK(bad_counter.reason.find(":fence") != std::string::npos);
+  CHECK(bad_counter.reason.contains(":fence"));
 }
 
 struct Absence {
@@ -355,7 +353,7 @@ TEST_CASE("valid RESP with an unexpected structure is a configuration error") {
       CAPTURE(bytes);
       const Exchange result = exchange_with(kind, bytes);
       CHECK(result.outcome.reply_code == ReplyCode::misconfigured);
-      CHECK(result.outcome.reason.find("check host and port") != std::string::npos);
+      CHECK(result.outcome.reason.contains("check host and port"));
     }
   }
 }
@@ -373,8 +371,7 @@ TEST_CASE("a reply in another protocol is a configuration error") {
     for (const RequestKind kind : kKinds) {
       const Exchange result = exchange_with(kind, row.bytes);
       CHECK(result.outcome.reply_code == ReplyCode::misconfigured);
-      CHECK_MESSAGE(result.outcome.reason.find(row.expected) != std::string::npos,
-                    result.outcome.reason);
+      CHECK_MESSAGE(result.outcome.reason.contains(row.expected), result.outcome.reason);
       CHECK(!result.connection_kept);
     }
   }

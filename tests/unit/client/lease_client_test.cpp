@@ -152,7 +152,7 @@ TEST_CASE("a rejected AUTH or SELECT fails all requests without sending them") {
       const Outcome outcome = driver.outcome(request);
       CHECK(outcome.reply_code == row.reply_code);
       CHECK(outcome.reason.find(row.text.substr(0, 20)) == 0);
-      CHECK(outcome.reason.find("s3cret") == std::string::npos);
+      CHECK(!outcome.reason.contains("s3cret"));
     }
     for (const auto& command : server.commands()) CHECK(command[0] != "EVAL");
     CHECK(driver.links.empty());
@@ -266,7 +266,7 @@ TEST_CASE(
   const RequestId acquire = driver.acquire();
   const RequestId release = driver.release();
   CHECK(driver.outcome(acquire).reply_code == ReplyCode::failed);
-  CHECK(driver.outcome(release).reason.find("max number of clients") != std::string::npos);
+  CHECK(driver.outcome(release).reason.contains("max number of clients"));
 }
 
 TEST_CASE("a pending ROLE does not delay other replies, and fails with the connection") {
@@ -345,7 +345,7 @@ TEST_CASE("an oversized or deeply nested reply is rejected for every request kin
     CHECK(outcome.reply_code == ReplyCode::misconfigured);
     const char* const cause =
         reply == &large ? "larger than 16 MB" : "does not speak the Redis protocol";
-    CHECK(outcome.reason.find(cause) != std::string::npos);
+    CHECK(outcome.reason.contains(cause));
   }
 }
 
@@ -381,7 +381,7 @@ TEST_CASE("a destroyed node calls no sink") {
   }
   NodeDriver driver(url);
   const RequestId request = driver.acquire();
-  if (url.find(std::to_string(silent.port())) != std::string::npos) {
+  if (url.contains(std::to_string(silent.port()))) {
     REQUIRE(driver.poll_until([&silent] { return !silent.commands().empty(); }));
   }
   const auto links = driver.links;

@@ -134,7 +134,7 @@ TEST_CASE("a success before the whole record counts, because 2.0.0 has dropped i
   job.succeed(night(5));
   for (Time day = 6; day <= 100; ++day) job.fail(night(day));
   const Time now = night(100) + (2 * kHour);
-  const auto due_without_old_lines = [&job, now] {
+  const auto due_without_old_lines = [&job] {
     JobCopy copy = job.server.read(now);
     std::erase_if(copy.starts, [](const core::Start& start) {
       return store::start_time(start) < from_unix(night(40));
@@ -611,8 +611,8 @@ TEST_CASE("a monitor that cannot compute the schedule uses the stored times") {
   CHECK(job.state(night(1)) == "ok");
   CHECK(job.state(night(1) + kHour) == "missed");
   const Schedule late = job.at(night(1) + kHour).schedule.value();
-  CHECK(late.problem.find(remedy) != std::string::npos);
-  CHECK(late.problem.find('\x1b') == std::string::npos);
+  CHECK(late.problem.contains(remedy));
+  CHECK(!late.problem.contains('\x1b'));
   CHECK_FALSE(late.next);
   // No run has stored the time that follows the end of this success.
   job.succeed(night(1) + kHour, kDay);

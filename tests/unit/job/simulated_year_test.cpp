@@ -347,7 +347,7 @@ class World {
   void end_run() {
     const StoredJob::RunPointer run = std::exchange(running_, nullptr);
     for (StoredJob& server : reachable_servers()) {
-      if (run->result != RunState::running && std::ranges::count(granting_, &server) > 0)
+      if (run->result != RunState::running && std::ranges::contains(granting_, &server))
         server.release(run);
     }
     const bool is_success = run->result == RunState::success;

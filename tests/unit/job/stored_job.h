@@ -197,7 +197,7 @@ class StoredJob {
       });
     }
     bool has_success_for_time() const {
-      return id.find('T') != std::string::npos && std::ranges::any_of(starts, &Entry::is_success);
+      return id.contains('T') && std::ranges::any_of(starts, &Entry::is_success);
     }
   };
   struct Mark {

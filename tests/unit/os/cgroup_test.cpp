@@ -73,11 +73,11 @@ TEST_CASE("a missing or non-cgroup2 directory is rejected with a remedy") {
   const test::TempDir dir;
   const auto missing = Cgroup::create_in(dir.file("none"));
   REQUIRE(!missing.ok());
-  CHECK(missing.error().message.find("No such file") != std::string::npos);
-  CHECK(missing.error().message.find("specify a writable") != std::string::npos);
+  CHECK(missing.error().message.contains("No such file"));
+  CHECK(missing.error().message.contains("specify a writable"));
   const auto plain = Cgroup::create_in(dir.path());
   REQUIRE(!plain.ok());
-  CHECK(plain.error().message.find("not a cgroup v2 directory; specify") != std::string::npos);
+  CHECK(plain.error().message.contains("not a cgroup v2 directory; specify"));
 }
 
 }  // namespace

@@ -106,7 +106,7 @@ TEST_CASE("argv and the environment are passed unchanged") {
   const std::string out = directory.file("out");
   const Args odd = {"", "[0-9]", "--", "-c", "a b", "\xff\n", "$X"};
   Args command = {"sh", "-c", "printf '%s|' \"$@\" \"$ODD\" > " + out, "sh"};
-  command.insert(command.end(), odd.begin(), odd.end());
+  command.append_range(odd);
   CHECK(exit_status_of(command, {.environment = {"PATH=/usr/bin:/bin", "ODD=x=\n\xfe"}}) == 0);
   std::string expected;
   for (const std::string& arg : odd) expected += arg + "|";

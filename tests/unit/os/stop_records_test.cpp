@@ -51,7 +51,7 @@ class Job {
       processes[i].pid = static_cast<unsigned char>(names_[i]);
       tree[i].process = &processes[i];
       tree[i].parent = parents_[i] == 0 ? nullptr : &tree[names_.find(parents_[i])];
-      tree[i].selected = scope.find(names_[i]) != std::string::npos;
+      tree[i].selected = scope.contains(names_[i]);
     }
 
     apply(tree);

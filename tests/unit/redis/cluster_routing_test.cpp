@@ -155,10 +155,10 @@ TEST_CASE("a redirect without a host is resolved with CLUSTER SLOTS") {
 TEST_CASE("a user who has lost access to the history can release during a slot migration") {
   FakeRedis owner(node([](const FakeRedis::Command& command) {
     using namespace test::resp;
-    if (command.size() == 10 && command[5].find("fence") != std::string::npos) {
+    if (command.size() == 10 && command[5].contains("fence")) {
       return FakeResponse{array({integer(1), bulk("7"), bulk("")})};
     }
-    if (command[4].find("history") != std::string::npos) {
+    if (command[4].contains("history")) {
       return FakeResponse{error("NOPERM No permissions to access a key")};
     }
     if (command[2] == "3") return FakeResponse{error("TRYAGAIN Multiple keys request")};
@@ -242,7 +242,7 @@ TEST_CASE("a server without cluster mode is rejected, because two of them could 
   NodeDriver driver(cluster_url(single));
   const core::Outcome outcome = driver.outcome(driver.acquire());
   CHECK(outcome.reply_code == ReplyCode::misconfigured);
-  CHECK(outcome.reason.find("use redis://") != std::string::npos);
+  CHECK(outcome.reason.contains("use redis://"));
 }
 
 }  // namespace

@@ -22,7 +22,7 @@ FakeRedis::Script server(const std::string& role) {
   return [role](const FakeRedis::Command& command) {
     if (command[0] == "AUTH") return FakeResponse{resp::ok()};
     if (command[0] == "ROLE") return FakeResponse{resp::array({resp::bulk(role)})};
-    const bool renews = command.size() > 1 && command[1].find("PEXPIRE") != std::string::npos;
+    const bool renews = command.size() > 1 && command[1].contains("PEXPIRE");
     if (renews) return FakeResponse{resp::array({resp::integer(1), resp::integer(1)})};
     return FakeResponse{resp::array({resp::integer(1), resp::bulk("7"), resp::bulk("")})};
   };
@@ -72,7 +72,7 @@ TEST_CASE("one Sentinel of three is enough to renew, but not to acquire") {
   NodeDriver driver(url_of({&silent, &unconfigured, &good}), brief());
   const Outcome outcome = driver.outcome(driver.acquire());
   CHECK(outcome.reply_code == ReplyCode::unknown);
-  CHECK(outcome.reason.find("majority of the Sentinels") != std::string::npos);
+  CHECK(outcome.reason.contains("majority of the Sentinels"));
   CHECK(master.connections() == 0);
   CHECK(driver.outcome(driver.renew(1, 7)).reply_code == ReplyCode::granted);
 }
@@ -188,7 +188,7 @@ TEST_CASE("while the server is still a replica, an acquire fails and a renewal r
   NodeDriver driver(url_of({&sentinel}), brief());
   const Outcome outcome = driver.outcome(driver.acquire());
   CHECK(outcome.reply_code == ReplyCode::failed);
-  CHECK(outcome.reason.find("still a replica") != std::string::npos);
+  CHECK(outcome.reason.contains("still a replica"));
   CHECK(outcome.transient);
   CHECK(sentinel.connections() == 1);
   CHECK(driver.outcome(driver.renew()).reply_code == ReplyCode::failed);
@@ -219,8 +219,8 @@ TEST_CASE("invalid replies and errors from a Sentinel are classified") {
     NodeDriver driver(url_of({&sentinel}), brief());
     const Outcome outcome = driver.outcome(driver.acquire());
     CHECK(outcome.reply_code == row.reply_code);
-    CHECK(outcome.reason.find("Sentinel 127.0.0.1:") != std::string::npos);
-    CHECK(outcome.reason.find("pw") == std::string::npos);
+    CHECK(outcome.reason.contains("Sentinel 127.0.0.1:"));
+    CHECK(!outcome.reason.contains("pw"));
   }
 }
 

@@ -21,12 +21,10 @@ TEST_CASE("a COMMAND that delegates its work gets a warning with a remedy") {
            Words{"kubectl", "exec", "pod", "--", "report"},
        }) {
     CAPTURE(command);
-    CHECK(remote_command_warning(command).find("inside the container") != std::string::npos);
+    CHECK(remote_command_warning(command).contains("inside the container"));
   }
-  CHECK(remote_command_warning({"ssh", "db", "dump"}).find("on the remote host") !=
-        std::string::npos);
-  CHECK(remote_command_warning({"systemd-run", "--wait", "dump"}).find("--scope") !=
-        std::string::npos);
+  CHECK(remote_command_warning({"ssh", "db", "dump"}).contains("on the remote host"));
+  CHECK(remote_command_warning({"systemd-run", "--wait", "dump"}).contains("--scope"));
   CHECK(remote_command_warning({"at", "now"}).starts_with("'at' "));
 }
 

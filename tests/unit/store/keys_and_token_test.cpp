@@ -103,7 +103,7 @@ TEST_CASE("a name that could collide with an auxiliary key is rejected") {
   CHECK(!refused("lock:", "{}:fence"));
   CHECK(!refused("", "a}{:waiters"));
   const auto key = make_lock_key("", LockName("{a\n}:fence"));
-  CHECK(key.error().message.find("'{a\\x0a}:fence'") != std::string::npos);
+  CHECK(key.error().message.contains("'{a\\x0a}:fence'"));
 }
 
 TEST_CASE("no valid lock key equals the counter key or history key of another lock") {

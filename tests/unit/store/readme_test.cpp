@@ -260,7 +260,7 @@ TEST_CASE("the key names in the text are those of the program") {
   for (const std::string& name : {history_key(key, HistoryKey::tagged), pause_key(key),
                                   notification_channel(key) + "RUNID"}) {
     CAPTURE(name);
-    CHECK(text.find('`' + name + '`') != std::string::npos);
+    CHECK(text.contains('`' + name + '`'));
   }
 }
 

@@ -32,7 +32,7 @@ struct Invocation {
     if (urls.size() > 1) add({"--min-uptime", "0"});
     for (const Setting& setting : step.settings) add(setting);
     if (!step.name.empty()) arguments.push_back(step.name);
-    arguments.insert(arguments.end(), step.command.begin(), step.command.end());
+    arguments.append_range(step.command);
   }
 
   /// Runs in `directory`, and writes the configuration file there as `file_name`.

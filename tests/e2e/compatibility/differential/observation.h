@@ -125,7 +125,7 @@ struct Normalizer {
       if (at > 0 && input[at - 1] == '#') return "<slot>";
       if (plain.size() == 13) return "<fence>";
       if (plain.size() == 10) return time(std::stod(plain));
-      if (std::ranges::count(pids, plain) > 0) return "<pid>";
+      if (std::ranges::contains(pids, plain)) return "<pid>";
       if (input[end] != '.' || input.size() < end + 3 || input[end + 2] != 's') return plain;
       end += 3;
       return hours(0);

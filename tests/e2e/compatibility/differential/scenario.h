@@ -43,7 +43,7 @@ struct Step {
   template <class Condition>
   bool has(const Words& options, Condition condition) const {
     return std::ranges::any_of(settings, [&](const Setting& setting) {
-      return std::ranges::count(options, setting.option) > 0 && condition(setting);
+      return std::ranges::contains(options, setting.option) && condition(setting);
     });
   }
   bool has_any(const Words& options) const {
@@ -51,7 +51,7 @@ struct Step {
   }
   bool has(const std::string& option) const { return has_any({option}); }
   bool has_value(const std::string& option, const Words& values) const {
-    return has({option}, [&](const Setting& s) { return std::ranges::count(values, s.value) > 0; });
+    return has({option}, [&](const Setting& s) { return std::ranges::contains(values, s.value); });
   }
   bool has_variable(const Words& options) const {
     return has(options, [](const Setting& setting) { return setting.form == Form::variable; });
