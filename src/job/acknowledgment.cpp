@@ -6,6 +6,16 @@
 #include "schedule/occurrence.h"
 
 namespace redlock::job {
+namespace {
+
+/// The last run that has failed, even if other work has succeeded since; nullptr if there is none.
+const Run* last_failure_of(const Job& job) {
+  if (job.unlisted_run && job.unlisted_run->is_failure()) return &*job.unlisted_run;
+  const auto run = std::ranges::find_if(job.history.runs, &Run::is_failure);
+  return run == job.history.runs.end() ? nullptr : &*run;
+}
+
+}  // namespace
 
 std::optional<store::Acknowledgment> acknowledgment_of(const Job& job, WallTime read_at) {
   if (!is_behind(job)) return std::nullopt;
@@ -15,7 +25,7 @@ std::optional<store::Acknowledgment> acknowledgment_of(const Job& job, WallTime 
                              .misses = std::max(job.now, job.acknowledged.misses + Seconds(1))};
 
   // A run can start just before its scheduled time, and a fast clock can put its end in the future.
-  if (const Run* const run = job.last_ended(); run != nullptr && run->is_failure()) {
+  if (const Run* const run = last_failure_of(job)) {
     mark.failures = std::max(mark.failures, run->ended());
     mark.misses = std::max(mark.misses, run->started + schedule::kLookAhead);
   }
@@ -28,8 +38,8 @@ std::optional<store::Acknowledgment> acknowledgment_of(const Job& job, WallTime 
 }
 
 bool covers_last_failure(const store::Acknowledgment& mark, const Job& job) {
-  const Run* const run = job.last_ended();
-  return run == nullptr || !run->is_failure() || run->ended() <= mark.failures;
+  const Run* const run = last_failure_of(job);
+  return run == nullptr || run->ended() <= mark.failures;
 }
 
 }  // namespace redlock::job

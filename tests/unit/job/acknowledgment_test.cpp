@@ -87,6 +87,14 @@ TEST_CASE("an acknowledgment covers the time of a run that has failed just befor
   CHECK(job.due(night(1) + kHour) == night(2));
 }
 
+TEST_CASE("an acknowledgment covers a failure that other work has followed in the same second") {
+  Nightly job = healthy();
+  job.fail(night(1), kHour);
+  job.finish(job.manual_run(night(1) + kHour, 0));
+  job.acknowledge(night(1) + kHour);
+  CHECK(job.due(night(1) + (2 * kHour)) == night(2));
+}
+
 TEST_CASE("an acknowledgment cannot cover a failure if the holder has started in that second") {
   for (const Time gap : {0, 1}) {
     Nightly job = healthy();
