@@ -51,7 +51,7 @@ void Mailbox::on_run_end(const Host& host, const core::Verdict& verdict) {
   for (const report::Incident& incident : incidents.all) {
     // ReportChecks demands no report for a job that has exited by itself. With that report, the
     // checks could not tell whether a dropped occurrence has been reported.
-    if (incident.message.empty() || incident.notice.cause == "failed") continue;
+    if (incident.message.empty() || incident.notice.cause.starts_with("failed")) continue;
     const std::string& unfinished = incident.unfinished_run;
     const Mail::Kind kind = unfinished.empty() ? Mail::Kind::dropped : Mail::Kind::unfinished;
     const Notice notice{incidents.run, incident.notice.cause, incident.notice.subject,

@@ -60,15 +60,13 @@ std::string report_of(const VirtualTime& time, const Args& options, const std::s
   return result.err;
 }
 
-TEST_CASE(
-    "a failure is final if nobody waits to retry it, and the report says what a retry needs") {
+TEST_CASE("a failure that nobody waits to retry is reported with what a retry needs") {
   RedisServer server;
   VirtualTime time(server);
   const Args retried{"--schedule", "30 2 * * *", "--attempts", "2"};
   check_one_mail({report_of(time, retried, "retried")},
                  {phrase::kHasFailed + "3, and no run is waiting to retry it; a retry needs -w on "
                                        "another host, or a later start; "});
-  CHECK(report_of(time, retried, "retried") == "");
   CHECK(report_of(time, {}, "plain") == "");
 
   std::vector<std::int64_t> mailed;
@@ -106,16 +104,34 @@ TEST_CASE("the recipe for retries reports a failure and the final one, night aft
   }
 }
 
-TEST_CASE("the failures that a poll repairs do not hide a final one") {
+TEST_CASE("a failure that a poll or a later start repairs does not hide a last attempt") {
   RedisServer server;
   VirtualTime time(server);
-  const Args polled{"--schedule", "30 * * * *", "--attempts", "2", "--max-delay", "inf"};
-  check_one_mail({report_of(time, polled, "job")}, {"another run may retry it"});
-  CHECK(time.run(polled + Args{"-q", "job", "true"}).err == "");
+  Args line{"--schedule", "30 * * * *", "--attempts", "2"};
+  std::string outlook = "no run is waiting to retry it";
+  SUBCASE("a later start") {}
+  SUBCASE("a poll") {
+    line = line + Args{"--max-delay", "inf"};
+    outlook = "another run may retry it";
+  }
+
+  check_one_mail({report_of(time, line, "job")}, {outlook});
+  CHECK(time.run(line + Args{"-q", "job", "true"}).err == "");
 
   time.advance_to(kHour);
-  CHECK(report_of(time, polled, "job") == "");
-  check_one_mail({report_of(time, polled, "job")}, {"no attempt is left"});
+  CHECK(report_of(time, line, "job") == "");
+  check_one_mail({report_of(time, line, "job")}, {"no attempt is left"});
+}
+
+TEST_CASE("a failed deployment does not hide a failure of the scheduled job") {
+  for (const char* const attempts : {"1", "2"}) {
+    CAPTURE(attempts);
+    RedisServer server;
+    const VirtualTime time(server);
+    for (const Args& line : {Args{"--once-for", "v1"}, Args{"--schedule", "30 2 * * *"}})
+      check_one_mail({report_of(time, line + Args{"--attempts", attempts}, "job")},
+                     {phrase::kHasFailed});
+  }
 }
 
 TEST_CASE("a command that is killed is reported every time, and only for that") {
