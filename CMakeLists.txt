@@ -79,6 +79,11 @@ if(NOT CMAKE_CXX_FLAGS MATCHES "_FORTIFY_SOURCE" AND NOT RR_SANITIZE)
 endif()
 string(PREPEND CMAKE_EXE_LINKER_FLAGS "-Wl,-z,relro,-z,now ")
 
+# libstdc++.a can have debug information, which is three times as large as the program.
+if(CMAKE_BUILD_TYPE STREQUAL "MinSizeRel" AND NOT CMAKE_CXX_FLAGS MATCHES "(^| )-g")
+  string(PREPEND CMAKE_EXE_LINKER_FLAGS "-Wl,--strip-debug ")
+endif()
+
 # ---- Dependencies
 
 find_package(CLI11 REQUIRED)
@@ -182,8 +187,6 @@ else()
 endif()
 if(RR_STATIC)
   target_link_options(redlock-run PRIVATE -Wl,--gc-sections,--as-needed)
-  # libstdc++.a can have debug information, which is three times as large as the program.
-  target_link_options(redlock-run PRIVATE $<$<CONFIG:MinSizeRel>:-Wl,--strip-debug>)
 endif()
 
 # ---- Installation
