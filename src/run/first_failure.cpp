@@ -44,7 +44,8 @@ void record_first_failure(const config::Config& config, const job::Job& job, int
   const config::OccurrenceConfig& occurrence = config.lock.occurrence;
   const WallTime now = os::wall_now();
   const bool is_scheduled = !occurrence.details.schedule.empty();
-  const bool is_monitored = is_scheduled ? job.schedule.has_value() : !job.history.runs.empty();
+  const bool has_run = job.schedule ? job.last_run() != nullptr : !job.history.runs.empty();
+  const bool is_monitored = is_scheduled ? job.schedule.has_value() : has_run;
 
   // Store nothing if the servers know the job, the run is late, or the lock is not known to be free
   // and unpaused. In the last two cases the run would have been skipped anyway.

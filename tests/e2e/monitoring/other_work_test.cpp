@@ -111,6 +111,16 @@ TEST_CASE("a missed time of a frequent job is listed as soon as the next time ha
   CHECK(time.run({"--history", "job"}).out.ends_with("\nmissed 2030-01-07 02:32:00\n"));
 }
 
+TEST_CASE("a missing program is not recorded for a scheduled job whose history has expired") {
+  RedisServer server;
+  VirtualTime time(server);
+  cron(time, "job", kEveryNight);
+  time.advance_to(100 * kDay + kHour);
+
+  CHECK_EXIT(time.run({"job", "./missing"}), exit_with(127));
+  CHECK(time.history("job")["runs"].empty());
+}
+
 TEST_CASE("a job with --once-for is listed with its last run until --forget") {
   RedisServer server;
   VirtualTime time(server);
