@@ -24,12 +24,13 @@ class Fixture {
   /// Reports what `find_fault` returns for the results of `scenario` in every execution.
   template <class FindFault>
   void check(const Scenario& scenario, FindFault find_fault) {
+    INFO(describe(scenario));
     std::string fault;
     for (int execution = 0; execution < kExecutions; ++execution) {
       fault = find_fault(execute(scenario));
       if (fault.empty()) break;
     }
-    CHECK_MESSAGE(fault.empty(), describe(scenario), fault);
+    CHECK_MESSAGE(fault.empty(), fault);
   }
 
  private:

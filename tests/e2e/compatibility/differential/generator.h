@@ -108,7 +108,16 @@ class Generator {
     return pick(std::vector<T>(items));
   }
 
-  static void add_step(Scenario& scenario, const Step& step) {
+  static void add_step(Scenario& scenario, Step step) {
+    // These would wait five minutes for a server. previous_release_outage_test.cpp covers waits.
+    const bool lacks_quorum =
+        scenario.servers == Servers::down || scenario.servers == Servers::two_of_three_down;
+    const bool lacks_server = lacks_quorum || scenario.servers == Servers::one_of_three_down;
+    const bool waits =
+        (lacks_quorum && step.has("--schedule")) || (lacks_server && step.has("--remind"));
+    if (waits && !step.has("--connect-timeout"))
+      step.settings.push_back({"--connect-timeout", "1"});
+
     // A run reports a dead holder only if it gets the same slot, which is random.
     if (step.is_run() && step.has("--slots") && step.has_any({"--quiet", "--result-file"})) {
       std::erase_if(scenario.jobs, [&step](const Job& job) {

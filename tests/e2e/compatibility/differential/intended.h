@@ -38,16 +38,6 @@ inline std::vector<Intended> intended_differences() {
          }
        },
        {.steps = {{{{"--schedule", daily_schedule()}, {"--attempts", "2"}}, "job", {"./job"}}}}},
-      {"a job with --once-for still shows its last run after its history has expired",
-       [](Comparison& c) {
-         const auto is_expired = [](const Job& job) {
-           return job.days_ago > 90 && (job.past == Past::id_done || job.past == Past::id_failed);
-         };
-         if (c.step.is_run() || std::ranges::none_of(c.scenario.jobs, is_expired)) return;
-         if (!c.step.has_any({"--history", "--status"}) || c.now.status != c.old.status) return;
-         c.old = c.now;
-       },
-       {.jobs = {{"job", Past::id_done, 100}}, .steps = {{{{"--history"}}}}}},
       {"an alarm names the --schedule",
        [](Comparison& c) {
          for (std::string& line : c.now.output) {
@@ -57,6 +47,48 @@ inline std::vector<Intended> intended_differences() {
        },
        {.jobs = {{"job", Past::scheduled_failed, 3}},
         .steps = {{{{"--history"}, {"--overdue", "15m"}}}}}},
+      {"a job with --once-for still shows its last run after its history has expired",
+       [](Comparison& c) {
+         const auto is_expired = [](const Job& job) {
+           return job.days_ago > 90 && (job.past == Past::id_done || job.past == Past::id_failed);
+         };
+         if (c.step.is_run() || std::ranges::none_of(c.scenario.jobs, is_expired)) return;
+         if (!c.step.has_any({"--history", "--status", "--acknowledge"})) return;
+         // As for any known job without a schedule, --overdue then exits with 78.
+         const bool lacks_schedule = c.step.has("--overdue") && c.now.status == exit_with(78);
+         if (c.now.status == c.old.status || lacks_schedule) c.old = c.now;
+       },
+       {.jobs = {{"job", Past::id_done, 100}}, .steps = {{{{"--history"}}}}}},
+      {"other work under a job's lock has no effect on its due time",
+       [](Comparison& c) {
+         const Step& first = c.scenario.steps.front();
+         if (!first.is_run() || !c.step.has_any({"--history", "--status"})) return;
+
+         const Job* const job = c.scenario.job(first.name);
+         const std::optional<Step>& holder = c.scenario.holder;
+         const bool has_other_holder =
+             (holder && !holder->has("--schedule")) ||
+             (job != nullptr && job->was_held() && !job->has_died() && !job->has_schedule());
+         const bool has_schedule =
+             (holder && holder->has("--schedule")) || (job != nullptr && job->has_schedule());
+         if (first.has("--schedule") ? has_other_holder : has_schedule) c.old = c.now;
+       },
+       {.jobs = {{"job", Past::scheduled_failed, 3}},
+        .steps = {{{}, "job", {"./job"}}, {{{"--history"}, {"--overdue", "15m"}}}}}},
+      {"no time before a job's first run with --schedule is listed as missed",
+       [](Comparison& c) {
+         const Job* const job = c.scenario.job(c.step.name);
+         if (job == nullptr || job->days_ago == 0 || job->has_schedule()) return;
+
+         std::erase_if(c.old.output, [](const std::string& line) {
+           return line.contains("missed ") && line.contains(" times, from ");
+         });
+         std::erase_if(c.old.members,
+                       [](const auto& member) { return member.first.contains("/missed"); });
+       },
+       {.jobs = {{"job", Past::failed, 3}},
+        .steps = {{{{"--schedule", daily_schedule()}}, "job", {"./job"}},
+                  {{{"--history"}}, "job"}}}},
       {"a scheduled run that starts late waits for its servers",
        [](Comparison& c) {
          if (c.step.is_run() && c.step.has_value("--schedule", {daily_schedule()}))
