@@ -120,6 +120,10 @@ if(RR_STATIC)
   list(TRANSFORM UTF8PROC_LIBRARY REPLACE "\\.so$" ".a")
 endif()
 
+# clang 22 rejects the compile-time checks of fmt 10's own format strings. The builds with GCC still check ours.
+if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND fmt_VERSION VERSION_LESS 11)
+  target_compile_definitions(rr_options INTERFACE FMT_CONSTEVAL=)
+endif()
 set(fmt_library fmt::fmt)
 if(RR_STATIC)
   set(fmt_library rr_fmt)
