@@ -44,6 +44,7 @@ void record_first_failure(const config::Config& config, const job::Job& job, int
   const config::OccurrenceConfig& occurrence = config.lock.occurrence;
   const WallTime now = os::wall_now();
   const bool is_scheduled = !occurrence.details.schedule.empty();
+  // Without a schedule, a run that only the record has must not make a broken job look healthy.
   const bool has_run = job.schedule ? job.last_run() != nullptr : !job.history.runs.empty();
   const bool is_monitored = is_scheduled ? job.schedule.has_value() : has_run;
 
