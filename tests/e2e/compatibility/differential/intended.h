@@ -71,7 +71,7 @@ inline std::vector<Intended> intended_differences() {
              (job != nullptr && job->was_held() && !job->has_died() && !job->has_schedule());
          const bool has_schedule =
              (holder && holder->has("--schedule")) || (job != nullptr && job->has_schedule());
-         if (first.has("--schedule") ? has_other_holder : has_schedule) c.old = c.now;
+         if (first.has("--schedule") ? has_other_holder : has_schedule) c.allow_other_due_time();
        },
        {.jobs = {{"job", Past::scheduled_failed, 3}},
         .steps = {{{}, "job", {"./job"}}, {{{"--history"}, {"--overdue", "15m"}}}}}},
