@@ -13,9 +13,9 @@ namespace redlock::admin {
 /// there is only a pause or a slot that was not specified; 64 without a terminal for the prompt.
 int break_lock(const config::Config& config, client::BatchClient& client, Log& log);
 
-/// --pause adds or extends a pause; --resume deletes it and notifies the waiters. For a glob see
-/// pause_glob.cpp. 0 if a quorum has confirmed the change; 64 for the name of a single slot; 1 if
-/// no job matches the glob.
+/// --pause adds or extends a pause; --resume deletes the user's, and notifies the waiters. For a
+/// glob see pause_glob.cpp. 0 if a quorum has confirmed the change; 75 if only other pauses were
+/// found; 64 for the name of a single slot; 1 if no job matches the glob.
 int change_pause(const config::Config& config, client::BatchClient& client, Log& log);
 
 /// --acknowledge: stores the mark that ends the alarm for the job's earlier failures and misses. 0
@@ -23,9 +23,9 @@ int change_pause(const config::Config& config, client::BatchClient& client, Log&
 /// progress prevents it.
 int acknowledge_alarm(const config::Config& config, client::BatchClient& client, Log& log);
 
-/// --forget: prompts unless --yes was given, and deletes all data except the fencing counter. It
-/// requires every server. 0 if nothing is left; 75 if the job is running, runs are waiting or the
-/// user declined; 64 without a terminal for the prompt.
+/// --forget: prompts unless --yes was given, and deletes all data except the fencing counter and
+/// the pauses. It requires every server. 0 if nothing else is left; 75 if the job is running, runs
+/// are waiting for its cooldown or the user declined; 64 without a terminal for the prompt.
 int forget_job(const config::Config& config, client::BatchClient& client, Log& log);
 
 /// --forget with an occurrence: prompts in the same way, cancels its starts on every server and

@@ -1,10 +1,9 @@
-// --forget: removes a job from all listings.
+// --forget: removes a job from all listings, unless it is paused.
 #include <algorithm>
 
 #include "admin/actions.h"
 #include "admin/confirm.h"
 #include "admin/job_name.h"
-#include "admin/pause.h"
 #include "admin/write_pipeline.h"
 #include "config/exit_code.h"
 #include "inspect/job_json.h"
@@ -13,7 +12,6 @@
 #include "job/read_job.h"
 #include "render/holder_text.h"
 #include "store/keys.h"
-#include "store/pause.h"
 
 namespace redlock::admin {
 namespace {
@@ -48,8 +46,6 @@ class ForgetUpdate : public WritePipeline {
     forget_archives(job.key);
     forget_history(store::history_key(job.key, store::HistoryKey::standard), fence);
     forget_history(store::history_key(job.key, store::HistoryKey::tagged), 0);
-    update(store::resume_command(store::pause_key(job.key)));
-    update(store::resume_command(job.key.get()));
   }
 
   /// Deletes the archives with one script each, as a migration can put them on different nodes.
@@ -103,11 +99,10 @@ int check_forgettable(const job::Job& job, Log& log) {
     return config::kExitHeld;
   }
 
-  const bool is_retained = std::ranges::any_of(locks, &job::Lock::is_taken);
-  if (job.lock().has_queue() && (job.pause || is_retained)) {
-    const std::string obstacle = job.pause ? "pause" : "cooldown";
-    log.error("runs are waiting and would start without the " + obstacle +
-              ", so nothing was deleted; stop them first");
+  if (job.lock().has_queue() && std::ranges::any_of(locks, &job::Lock::is_taken)) {
+    log.error(
+        "runs are waiting and would start without the cooldown, so nothing was deleted; stop them "
+        "first");
     return config::kExitHeld;
   }
   return 0;
@@ -137,7 +132,7 @@ int forget_job(const config::Config& config, client::BatchClient& client, Log& l
   int code = check_forgettable(job, log);
   if (code == 0) {
     code = confirm(config, "forget the job",
-                   "Delete the history, the occurrences and any cooldown or pause? Completed "
+                   "Delete the history, the occurrences and any cooldown? Completed "
                    "occurrences can then run again.",
                    log);
   }
@@ -152,15 +147,14 @@ int forget_job(const config::Config& config, client::BatchClient& client, Log& l
   if (code == 0) {
     const auto updates = client.query<ForgetUpdate>(client::Scope::update, config, job);
     code = report_forget_errors(updates, log);
-    const bool had_data =
-        !runs.empty() || job.pause || std::ranges::any_of(updates, &ForgetUpdate::had_record);
+    const bool had_data = !runs.empty() || std::ranges::any_of(updates, &ForgetUpdate::had_record);
     forgotten = code == 0 && had_data;
   }
 
   if (forgotten && !runs.empty() && runs.front().state == store::RunState::broken)
     log.warning("if the run whose lock was broken is still active, the job reappears when it ends");
-  if (forgotten && job.pause && !is_own_pause(*job.pause))
-    log.error("this ends an earlier pause: " + render::pause_text(*job.pause));
+  if (code == 0 && job.pause)
+    log.error("--forget does not end the pause (see --resume): " + render::pause_text(*job.pause));
   if (code == 0 && !forgotten) report_unknown_name(job, log);
 
   if (config.output.json) {

@@ -17,6 +17,8 @@ namespace redlock::admin {
 /// The requested pause. For --resume, `origin` is who ends it, and `remaining` is not used.
 struct PauseChange : store::GlobPause {
   bool resumes = false;
+  /// Whose pauses --resume ends.
+  store::Users users = store::Users::own;
 };
 
 /// A job to pause or resume, as it was before the change.
@@ -49,6 +51,9 @@ struct PauseResult {
   std::optional<store::GlobPause> pause = {};
   /// See store::PauseReply::earlier; once for each server.
   std::vector<store::GlobPause> earlier = {};
+  /// The pauses that --resume has left, once for each server. For a glob, this omits the pauses by
+  /// name, because no glob can end those.
+  std::vector<store::GlobPause> remaining = {};
 };
 
 /// Applies `change` on all servers. Returns one result for each target, and adds the failures to
@@ -58,20 +63,17 @@ std::vector<PauseResult> update_pauses(const config::Config& config, client::Bat
                                        const std::vector<PauseTarget>& targets,
                                        job::Problems& problems);
 
-/// This user and process, at the present time, as a pause stores them.
-store::Holder own_origin(const std::string& note);
-/// Whether this user has set `pause` on this host.
-bool is_own_pause(const store::Pause& pause);
-
 /// Whether `change` has had its full effect, rather than being outlasted by another pause.
 bool has_taken_effect(const PauseChange& change, const PauseResult& result);
+/// Whether a --resume has ended nothing, and a job stays paused by one of its `remaining` pauses.
+bool is_resume_refused(const std::vector<PauseResult>& results);
 /// The result for one job, as printable text and as a JSON object.
 std::string pause_result_text(const PauseChange& change, const PauseResult& result);
 std::string pause_result_json(const PauseChange& change, const PauseTarget& target,
                               const PauseResult& result);
 
 /// Logs the effects of `change` that the user may not expect: the earlier pauses that it has ended,
-/// extended or failed to shorten, and the scheduled times that an ended pause has skipped.
+/// extended, left or failed to shorten, and the scheduled times that an ended pause has skipped.
 void report_side_effects(const PauseChange& change, const std::vector<PauseTarget>& targets,
                          const std::vector<PauseResult>& results, Log& log);
 
@@ -79,7 +81,7 @@ void report_side_effects(const PauseChange& change, const std::vector<PauseTarge
 std::string jobs_text(const std::vector<std::string>& names, std::size_t total);
 
 /// Applies `change` to the jobs that match its glob. Returns 0 if all jobs were found and a quorum
-/// has confirmed each update, and 1 if no job matches.
+/// has confirmed each update, 75 if is_resume_refused(), and 1 if no job matches.
 int change_matching_pauses(const config::Config& config, client::BatchClient& client,
                            const PauseChange& change, Log& log);
 

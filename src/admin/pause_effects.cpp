@@ -22,25 +22,35 @@ constexpr Seconds kRunsAgainSoon = std::chrono::hours(1);
 
 /// What a change has done to an earlier pause.
 struct Effect {
-  const char* verb;
+  /// The start of the message.
+  const char* text;
   LogLevel level;
 };
 
 /// Returns nullopt if the effect on `earlier` is the one that the user has evidently intended.
 std::optional<Effect> effect_on(const store::GlobPause& earlier, const PauseChange& change,
                                 const PauseResult& result) {
-  const bool is_own = is_own_pause(earlier);
+  // Several people can share an account, so the same user on another host may be somebody else.
+  const bool is_own =
+      earlier.origin.user == change.origin.user && earlier.origin.host == change.origin.host;
   if (change.resumes) {
-    if (is_own && (change.glob.empty() || earlier.glob == change.glob)) return std::nullopt;
-    return Effect{"ends", LogLevel::error};
+    if (is_own) return std::nullopt;
+    return Effect{"this ends an earlier pause", LogLevel::error};
   }
   if (earlier.remaining < change.remaining)
-    return Effect{"extends", is_own ? LogLevel::warning : LogLevel::error};
+    return Effect{"this extends an earlier pause", is_own ? LogLevel::warning : LogLevel::error};
 
   // A longer pause has no effect if only a minority of the servers has it.
   if (earlier.remaining == change.remaining || has_taken_effect(change, result))
     return std::nullopt;
-  return Effect{"does not shorten", LogLevel::error};
+  return Effect{"this does not shorten an earlier pause", LogLevel::error};
+}
+
+/// Why `change`, a --resume, has left `pause`.
+Effect reason_for_leaving(const store::GlobPause& pause, const PauseChange& change) {
+  const bool is_own = pause.origin.user == change.origin.user;
+  return {is_own ? "your pause with another pattern remains" : "another user's pause remains",
+          LogLevel::error};
 }
 
 /// Logs the effect on each earlier pause once, with its jobs.
@@ -53,21 +63,25 @@ void report_earlier_pauses(const PauseChange& change, const std::vector<PauseTar
   };
   std::map<std::pair<std::string, std::string>, Affected> by_origin;
   for (std::size_t i = 0; i < targets.size(); ++i) {
-    for (const store::GlobPause& pause : results[i].earlier) {
-      const std::optional<Effect> effect = effect_on(pause, change, results[i]);
-      if (!effect) continue;
-
+    const auto add = [&](const store::GlobPause& pause, const Effect& effect) {
       Affected& affected = by_origin[{store::format_origin(pause.origin), pause.glob}];
       affected.pause = &pause;
-      affected.effect = *effect;
+      affected.effect = effect;
       if (affected.names.empty() || affected.names.back() != targets[i].name)
         affected.names.push_back(targets[i].name);
+    };
+
+    for (const store::GlobPause& pause : results[i].earlier) {
+      if (const std::optional<Effect> effect = effect_on(pause, change, results[i]))
+        add(pause, *effect);
     }
+    for (const store::GlobPause& pause : results[i].remaining)
+      add(pause, reason_for_leaving(pause, change));
   }
 
   for (const auto& [origin, affected] : by_origin) {
     const store::GlobPause& pause = *affected.pause;
-    std::string text = fmt::format("this {} an earlier pause", affected.effect.verb);
+    std::string text = affected.effect.text;
     if (!pause.glob.empty()) text += fmt::format(", set with '{}'", printable(pause.glob));
     if (!change.glob.empty()) text += ", for " + jobs_text(affected.names, targets.size());
     log.write(affected.effect.level, text + ": " + render::pause_text(pause));
@@ -75,11 +89,6 @@ void report_earlier_pauses(const PauseChange& change, const std::vector<PauseTar
 }
 
 }  // namespace
-
-bool is_own_pause(const store::Pause& pause) {
-  static const store::Holder own = own_origin("");
-  return pause.origin.user == own.user && pause.origin.host == own.host;
-}
 
 void report_side_effects(const PauseChange& change, const std::vector<PauseTarget>& targets,
                          const std::vector<PauseResult>& results, Log& log) {

@@ -1,6 +1,8 @@
 // Describes what --pause or --resume has done to one job.
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "admin/pause.h"
 #include "base/printable.h"
 #include "inspect/job_json.h"
@@ -14,10 +16,21 @@ bool has_taken_effect(const PauseChange& change, const PauseResult& result) {
   return result.pause && result.pause->glob == change.glob && result.pause->origin == change.origin;
 }
 
+bool is_resume_refused(const std::vector<PauseResult>& results) {
+  const auto stays_paused = [](const PauseResult& result) {
+    return result.pause && !result.remaining.empty();
+  };
+  return std::ranges::none_of(results, &PauseResult::is_changed) &&
+         std::ranges::any_of(results, stays_paused);
+}
+
 std::string pause_result_text(const PauseChange& change, const PauseResult& result) {
   if (!result.is_confirmed) return "not confirmed";
   if (!result.pause) return result.is_changed ? "resumed" : "not paused";
   if (has_taken_effect(change, result)) return render::pause_text(change);
+  // report_side_effects() names the pauses that a --resume by name has left.
+  if (change.resumes && change.glob.empty())
+    return result.is_changed ? "your pause has ended, but the job stays paused" : "still paused";
 
   const std::string& glob = result.pause->glob;
   const std::string how = glob.empty() ? "by name" : fmt::format("with '{}'", printable(glob));
@@ -29,7 +42,7 @@ std::string pause_result_json(const PauseChange& change, const PauseTarget& targ
   JsonObject object = inspect::job_json(target.name, target.key);
   object.flag(change.resumes ? "resumed" : "changed", has_taken_effect(change, result));
   if (const std::optional<store::GlobPause>& pause = result.pause) {
-    object.json("pause", render::pause_json(*pause))
+    object.json("pause", render::pause_json(*pause).done())
         .json("pause_glob", inspect::text_or_null(pause->glob));
   }
   if (!result.is_confirmed) object.flag("incomplete", true);

@@ -49,9 +49,8 @@ class PauseUpdate : public WritePipeline {
         job.error = redis::misconfigured(store::invalid_pause_text(key));
       } else if (job.code == Code::too_many_pauses) {
         job.error = redis::misconfigured(fmt::format(
-            "a job already has the maximum of {} pauses by pattern; pause it by name, or end one "
-            "of those pauses",
-            reply.elements.back().integer));
+            "a job already has the maximum of {} pauses by {}; end one of them (see --status)",
+            reply.elements.back().integer, change_.glob.empty() ? "name" : "pattern"));
       } else {
         update_copy(target, job);
       }
@@ -61,23 +60,24 @@ class PauseUpdate : public WritePipeline {
   void update_copy(const PauseTarget& target, ServerPause& job) {
     const auto on_reply = [this, &target, &job](const redis::Reply& reply) {
       const store::PauseReply copy = store::parse_pause_reply(reply);
-      if (!job.pause) job.pause = copy.pause;
+      if (job.pauses.empty()) job.pauses = copy.pauses;
       if (copy.code == Code::ok) job.code = Code::ok;
       if (job.code != Code::ok) return;
 
       // An error is ignored, because the pause is in effect, and a refused run leaves a mark too.
-      const Duration remaining = job.pause ? job.pause->remaining : Duration();
+      const Duration remaining = job.pauses.empty() ? Duration() : job.pauses.front().remaining;
       if (std::optional<redis::Command> mark = target.mark_command(os::wall_now_ms(), remaining))
         send(std::move(*mark), [](const redis::Reply&) {});
       // If no pause is left, notifies the waiters. If that fails, they find out by polling.
-      if (!job.pause) send(store::notify_command(target.key), [](const redis::Reply&) {});
+      if (job.pauses.empty()) send(store::notify_command(target.key), [](const redis::Reply&) {});
     };
 
     update(command(target.key.get()), job.error, on_reply);
   }
 
   redis::Command command(const std::string& key) const {
-    if (change_.resumes) return store::resume_command(key, change_.glob, os::wall_now_ms());
+    if (change_.resumes)
+      return store::resume_command(key, change_, change_.users, os::wall_now_ms());
     return store::pause_command(key, change_, os::wall_now_ms());
   }
 
@@ -85,8 +85,8 @@ class PauseUpdate : public WritePipeline {
 };
 
 /// Merges the servers' results for the job at `position` in the page, and adds to `problems`.
-PauseResult merge_updates(const std::list<PauseUpdate>& updates, std::size_t position,
-                          job::Problems& problems) {
+PauseResult merge_updates(const PauseChange& change, const std::list<PauseUpdate>& updates,
+                          std::size_t position, job::Problems& problems) {
   job::Problems failed;
   std::vector<store::GlobPause> pauses;
   PauseResult result;
@@ -95,8 +95,14 @@ PauseResult merge_updates(const std::list<PauseUpdate>& updates, std::size_t pos
     const std::optional<redis::Failure>& failure = update.failure ? update.failure : job.error;
     if (failure) failed.push_back({update.server_index, update.server, *failure});
     if (job.code == Code::ok) result.is_changed = true;
-    if (job.pause && !failure) pauses.push_back(*job.pause);
     result.earlier.append_range(job.earlier);
+    if (failure || job.pauses.empty()) continue;
+
+    pauses.push_back(job.pauses.front());
+    for (const store::GlobPause& pause : job.pauses) {
+      if (change.resumes && (change.glob.empty() || !pause.glob.empty()))
+        result.remaining.push_back(pause);
+    }
   }
 
   job::add_new_problems(problems, failed);
@@ -135,7 +141,7 @@ std::vector<PauseResult> update_pauses(const config::Config& config, client::Bat
       const auto updates = client.query<PauseUpdate>(client::Scope::update, config, change, page);
       for (std::size_t i = 0; i < page.size(); ++i) {
         const auto target = static_cast<std::size_t>(page[i] - targets.data());
-        results[target] = merge_updates(updates, i, problems);
+        results[target] = merge_updates(change, updates, i, problems);
         updated_at[target] = os::boot_now();
       }
     }

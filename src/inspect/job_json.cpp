@@ -49,6 +49,13 @@ JsonObject lock_json_with_servers(const job::Job& job, const job::Lock& lock) {
                      json_array(lock.servers, std::bind_front(server_json, std::cref(job))));
 }
 
+std::string stored_pause_json(const job::StoredPause& pause) {
+  return render::pause_json(pause)
+      .json("glob", text_or_null(pause.glob))
+      .number("servers_agreeing", static_cast<std::int64_t>(pause.servers))
+      .done();
+}
+
 std::string notice_json(const store::Notice& notice) {
   return JsonObject()
       .text("time", utc_time(notice.time))
@@ -107,6 +114,7 @@ JsonObject status_json(const job::Job& job) {
   if (!slots.empty()) object.json("slots", json_array(slots, slot_json));
 
   add_pause(object, job);
+  if (!job.pauses.empty()) object.json("pauses", json_array(job.pauses, stored_pause_json));
   if (job.pause_spread.is_partial())
     object.text("partial_pause", partial_pause_text(job.pause_spread));
   return object;
@@ -140,7 +148,7 @@ std::string run_json(const job::Run& run) {
 }
 
 void add_pause(JsonObject& object, const job::Job& job) {
-  if (job.pause) object.json("pause", render::pause_json(*job.pause));
+  if (job.pause) object.json("pause", render::pause_json(*job.pause).done());
 }
 
 void add_job_state(JsonObject& object, const job::Job& job, Duration tolerance) {

@@ -181,6 +181,12 @@ struct PauseSpread {
   bool is_partial() const { return !with.empty() && !without.empty(); }
 };
 
+/// The pause of one user and glob.
+struct StoredPause : store::GlobPause {
+  /// How many servers have it.
+  std::size_t servers = 0;
+};
+
 struct Job {
   /// The job's NAME; not sanitized.
   std::string name;
@@ -198,6 +204,8 @@ struct Job {
   /// Set if so many servers have a pause that no run can get a quorum. Its remaining time is the
   /// time until one can.
   std::optional<store::Pause> pause = {};
+  /// Every pause that some server has, the longest first. Empty in a listing.
+  std::vector<StoredPause> pauses = {};
   PauseSpread pause_spread = {};
   /// The past pauses and the current one, whose period ends at `now` if it is endless.
   store::PauseLog pause_log = {};

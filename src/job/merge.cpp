@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 
 #include "core/deadlines.h"
@@ -31,7 +32,31 @@ void merge_problems(Job& job, const JobCopies& copies) {
       job.problems.size() + job.record_problems.size() >= blocking_count(copies.size());
 }
 
+/// Lists each pause once, with the time for which it prevents a quorum or, if too few servers have
+/// it for that, the time for which all of those have it.
+std::vector<StoredPause> list_pauses(const JobCopies& copies) {
+  std::vector<store::GlobPause> all;
+  for (const JobCopy& copy : copies) all.append_range(copy.pauses);
+  std::ranges::stable_sort(all, std::greater(), &store::GlobPause::remaining);
+
+  std::vector<StoredPause> listed;
+  for (const store::GlobPause& pause : all) {
+    const auto same = std::ranges::find_if(
+        listed, [&pause](const StoredPause& other) { return other.has_same_owner(pause); });
+    if (same == listed.end()) {
+      listed.push_back({pause, 1});
+    } else if (++same->servers <= blocking_count(copies.size())) {
+      *same = {pause, same->servers};
+    }
+  }
+
+  std::ranges::stable_sort(listed, std::greater(), &StoredPause::remaining);
+  return listed;
+}
+
 void merge_pause(Job& job, const JobCopies& copies) {
+  job.pauses = list_pauses(copies);
+
   std::vector<store::Pause> pauses;
   std::size_t unread = 0;
   for (const JobCopy& copy : copies) {

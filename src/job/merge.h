@@ -31,6 +31,8 @@ struct JobCopy {
   std::map<std::uint32_t, store::LockStatus> locks = {};
   /// The job's pause, from the pause key or, failing that, the lock key.
   std::optional<store::Pause> pause = {};
+  /// If there is a `pause`, all pauses in its key. A listing does not read them.
+  std::vector<store::GlobPause> pauses = {};
   /// The job's history. The ages of its runs are as of `history_read_at`.
   store::History history = {};
   TimePoint history_read_at = {};

@@ -236,15 +236,32 @@ class JobReader : public client::Pipeline {
 
   void read_pause(JobCopy& copy, const LockKey& job) {
     const std::string key = store::pause_key(job);
-    send(store::single_key_status_command(key), [&copy, key](const redis::Reply& reply) {
+    send(store::single_key_status_command(key), [this, &copy, key](const redis::Reply& reply) {
       if (const std::optional<store::LockStatus> status = store::parse_lock_status(reply)) {
-        if (status->pause) copy.pause = status->pause;
+        if (status->pause) set_pause(copy, key, *status->pause);
       } else if (redis::is_key_denied(reply.text)) {
         copy.is_pause_denied = true;
       } else {
         set_read_failure(copy.lock_failure, key, "pause", reply);
       }
     });
+  }
+
+  /// Stores `longest`, the pause that ends last in `key`, and reads the others there.
+  void set_pause(JobCopy& copy, const std::string& key, const store::Pause& longest) {
+    copy.pause = longest;
+    if (is_listing_) return;
+
+    copy.pauses = {{longest}};
+    send(store::read_pauses_command(key, os::wall_now_ms()),
+         [&copy, key](const redis::Reply& reply) {
+           if (!store::scripts::code_of(reply))
+             return set_read_failure(copy.detail_failure, key, "pause", reply);
+
+           // Keeps `longest` if it has just ended, so that the list agrees with `copy.pause`.
+           store::PauseReply all = store::parse_pause_reply(reply);
+           if (!all.pauses.empty()) copy.pauses = std::move(all.pauses);
+         });
   }
 
   void read_locks(JobCopy& copy) {
@@ -272,7 +289,7 @@ class JobReader : public client::Pipeline {
                  const std::function<void()>& then = {}) {
     copy.locks.try_emplace(slot);
     const auto queue = plan_.waiters ? std::optional(copy.key) : std::nullopt;
-    read_status(store::status_command(key, queue), [=, &copy](const redis::Reply& reply) {
+    read_status(store::status_command(key, queue), [=, this, &copy](const redis::Reply& reply) {
       std::optional<store::LockStatus> status = store::parse_lock_status(reply);
       if (!status) return set_read_failure(copy.lock_failure, key.get(), "lock", reply);
 
@@ -284,7 +301,7 @@ class JobReader : public client::Pipeline {
           redis::classify_unexpected(error).kind != redis::Failure::Kind::refused)
         set_read_failure(copy.detail_failure, store::waiters_key(copy.key), "wait queue", error);
 
-      if (slot == 0 && !copy.pause) copy.pause = status->pause;
+      if (slot == 0 && !copy.pause && status->pause) set_pause(copy, key.get(), *status->pause);
       copy.locks[slot] = std::move(*status);
       if (then) then();
     });

@@ -40,7 +40,7 @@ std::string pause_text(const store::Pause& pause) {
                      note_suffix(pause.origin));
 }
 
-std::string pause_json(const store::Pause& pause) {
+JsonObject pause_json(const store::Pause& pause) {
   const bool ends = !pause.remaining.is_infinite();
   return JsonObject()
       .text("user", pause.origin.user)
@@ -48,8 +48,7 @@ std::string pause_json(const store::Pause& pause) {
       .text("since", utc_time(pause.origin.since))
       .json("until", ends ? json_string(utc_time(end_time(pause))) : "null")
       .number("ends_in_ms", ends ? std::optional(pause.remaining.ms()) : std::nullopt)
-      .json("note", pause.origin.note.empty() ? "null" : json_string(pause.origin.note))
-      .done();
+      .json("note", pause.origin.note.empty() ? "null" : json_string(pause.origin.note));
 }
 
 std::string holder_text(const std::string& token, const std::optional<store::Holder>& holder,

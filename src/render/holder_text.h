@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "base/json.h"
 #include "base/strong.h"
 #include "base/time.h"
 #include "core/lease.h"
@@ -25,7 +26,7 @@ std::string holder_text(const std::string& token, const std::optional<store::Hol
 /// Returns "paused by alice on web-07 until 2026-12-25 06:00:00 (7h59m left); note: maintenance".
 std::string pause_text(const store::Pause& pause);
 /// `pause` as a JSON object: user, host, since, and the nullable until, ends_in_ms and note.
-std::string pause_json(const store::Pause& pause);
+JsonObject pause_json(const store::Pause& pause);
 
 /// `removed with --break by USER@HOST`. `by` must be printable, and is empty if unknown.
 std::string break_text(const std::string& by);

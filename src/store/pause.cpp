@@ -14,6 +14,31 @@ namespace {
 /// The start of a stored pause. Must match the pattern in lua/lib/pause.lua.
 constexpr std::string_view kPausePrefix = "paused by ";
 
+redis::Command set_pause_command(const std::string& key, const char* action, const GlobPause& pause,
+                                 WallTimeMs now) {
+  const std::int64_t ttl =
+      pause.remaining.is_infinite() ? scripts::kPttlNoExpiry : pause.remaining.ms();
+  return redis::eval_command(
+      scripts::kSetPause, {key},
+      {std::to_string(to_unix_ms(now)), action, percent_encode(pause.glob, " "),
+       std::string(kPausePrefix) + format_origin(pause.origin), std::to_string(ttl)});
+}
+
+/// Parses the result of describe_pauses() in lua/lib/pause_list.lua.
+std::vector<GlobPause> parse_pause_list(const redis::Reply& list) {
+  std::vector<GlobPause> pauses;
+  for (const redis::Reply& pause : list.elements) {
+    const std::vector<redis::Reply>& parts = pause.elements;
+    if (parts.size() != 3) continue;
+
+    // Use the host "unknown" if the script has accepted a pause that parse_pause() rejects.
+    const Holder origin = parse_pause(parts[2].text).value_or(Holder{.host = "unknown"});
+    pauses.push_back({{origin, remaining_from(parts[0].integer)},
+                      percent_decode(parts[1].text).value_or(parts[1].text)});
+  }
+  return pauses;
+}
+
 }  // namespace
 
 std::optional<Holder> parse_pause(std::string_view value) {
@@ -22,32 +47,23 @@ std::optional<Holder> parse_pause(std::string_view value) {
 }
 
 redis::Command pause_command(const std::string& key, const GlobPause& pause, WallTimeMs now) {
-  const std::int64_t ttl =
-      pause.remaining.is_infinite() ? scripts::kPttlNoExpiry : pause.remaining.ms();
-  return redis::eval_command(
-      scripts::kSetPause, {key},
-      {percent_encode(pause.glob, " "), std::to_string(to_unix_ms(now)),
-       std::string(kPausePrefix) + format_origin(pause.origin), std::to_string(ttl)});
+  return set_pause_command(key, "add", pause, now);
 }
 
-redis::Command resume_command(const std::string& key, std::string_view glob, WallTimeMs now) {
-  return redis::eval_command(scripts::kSetPause, {key},
-                             {percent_encode(glob, " "), std::to_string(to_unix_ms(now))});
+redis::Command resume_command(const std::string& key, const GlobPause& like, Users users,
+                              WallTimeMs now) {
+  return set_pause_command(key, users == Users::all ? "end_all" : "end", like, now);
+}
+
+redis::Command read_pauses_command(const std::string& key, WallTimeMs now) {
+  return redis::eval_command(scripts::kReadPauses, {key}, {std::to_string(to_unix_ms(now))});
 }
 
 PauseReply parse_pause_reply(const redis::Reply& reply) {
-  PauseReply parsed{.code = scripts::Code{reply.elements.at(0).integer}};
-  for (std::size_t i = 1; i < reply.elements.size(); ++i) {
-    const std::vector<redis::Reply>& parts = reply.elements[i].elements;
-    if (parts.size() != 3) continue;
-
-    // Use the host "unknown" if the script has accepted a pause that parse_pause() rejects.
-    const Holder origin = parse_pause(parts[2].text).value_or(Holder{.host = "unknown"});
-    const GlobPause pause{{origin, remaining_from(parts[0].integer)},
-                          percent_decode(parts[1].text).value_or(parts[1].text)};
-    if (i == 1) parsed.pause = pause;
-    if (i > 1) parsed.earlier.push_back(pause);
-  }
+  const std::vector<redis::Reply>& parts = reply.elements;
+  PauseReply parsed{.code = scripts::Code{parts.at(0).integer}};
+  if (parts.size() > 1) parsed.pauses = parse_pause_list(parts[1]);
+  if (parts.size() > 2) parsed.earlier = parse_pause_list(parts[2]);
   return parsed;
 }
 

@@ -60,6 +60,7 @@ extern const char kRecordStart[];
 extern const char kAddNotice[];
 extern const char kSetMark[];
 extern const char kSetPause[];
+extern const char kReadPauses[];
 extern const char kForgetOccurrences[];
 extern const char kForgetArchive[];
 extern const char kForgetHistory[];

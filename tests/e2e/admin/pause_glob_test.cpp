@@ -159,8 +159,10 @@ TEST_CASE("overlapping globs have separate pauses") {
   CHECK(lasts_hours(paused[1].at("pause"), 1));
 
   SUBCASE("each --resume ends its own, also if it is repeated") {
-    for (int i = 0; i < 2; ++i)
-      CHECK(contains(fleet.run({"--resume", "*"}).out, "db 1: the pause set with 'db *' remains"));
+    for (const int status : {0, 75}) {
+      CHECK(contains(fleet.run({"--resume", "*"}, status).out,
+                     "db 1: the pause set with 'db *' remains"));
+    }
     CHECK(lasts_hours(fleet.pause_of("db 1"), 8));
     CHECK(fleet.run({"--resume", "db *"}).out == "db 1: resumed\n");
   }
@@ -174,9 +176,12 @@ TEST_CASE("overlapping globs have separate pauses") {
     CHECK(fleet.json({"--pause", "9h", "db *"})[0].at("changed") == true);
     CHECK(lasts_hours(fleet.pause_of("db 1"), 9));
   }
-  SUBCASE("another glob, or a name, ends them all") {
-    CHECK(fleet.run({"--resume", "*1"}).out == "db 1: resumed\nweb1: resumed\n");
-    CHECK(fleet.run({"--resume", "web2"}).out == "web2: resumed\n");
+  SUBCASE("another glob ends none of them, and a name ends them all") {
+    CHECK(
+        contains(fleet.run({"--resume", "*1"}, 75).err, "your pause with another pattern remains"));
+    CHECK(fleet.names({"--list"}) == "db 1 web1 web2 ");
+    for (const std::string name : {"db 1", "web1", "web2"})
+      CHECK(fleet.run({"--resume", name}).out == name + ": resumed\n");
     CHECK(fleet.names({"--list"}) == "");
   }
 }
@@ -309,7 +314,7 @@ TEST_CASE("a job whose name has a wildcard is addressed with a backslash") {
   CHECK(fleet.json({"--pause", "1h", "a\\*"}).at("name") == "a*");
   CHECK(fleet.names({"--pause", "1m", "?\\*"}) == "a* ");
   // A pattern never ends a pause by name, even if that name is the pattern itself.
-  for (const char* const glob : {"*", "a*"}) fleet.run({"--resume", glob});
+  for (const char* const glob : {"?\\*", "*", "a*"}) fleet.run({"--resume", glob});
   CHECK(fleet.names({"--list"}) == "a* ");
   CHECK(fleet.run({"--resume", "a\\*"}).out == "a*: resumed\n");
 }

@@ -100,7 +100,8 @@ TEST_CASE("waiters keep their order during a pause, and --resume notifies them")
   REQUIRE(wait_until([&] { return server.calls("subscribe") >= 8; }));
   CHECK(job.starts() == "0;");
   CHECK(contains(job.manage({"--status"}).out, "4 waiting"));
-  CHECK_EXIT(job.manage({"--forget", "--yes"}), exit_with(75));
+  CHECK_EXIT(job.manage({"--forget", "--yes"}), exit_with(0));
+  CHECK(contains(job.manage({"--status"}).out, "4 waiting"));
   server.reset_counters();
   CHECK_EXIT(job.manage({"--resume"}), exit_with(0));
   CHECK(server.calls("zrem") > 0);

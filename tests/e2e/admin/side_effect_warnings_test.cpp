@@ -6,93 +6,14 @@
 #include <string>
 #include <vector>
 
-#include "e2e/virtual_time.h"
+#include "e2e/admin/fleet.h"
 #include "support/phrases.h"
-#include "support/quorum.h"
 #include "support/text.h"
 
-namespace redlock::test::control_effects {
+namespace redlock::test::team {
 namespace {
 
-using Args = std::vector<std::string>;
-using Json = nlohmann::json;
-using Lines = std::vector<std::string>;
-
-constexpr std::int64_t kMinute = VirtualTime::kMinute;
-constexpr std::int64_t kHour = VirtualTime::kHour;
-constexpr std::int64_t kDay = VirtualTime::kDay;
-const std::string kHourly = "30 * * * *";
-const std::string kDaily = "30 2 * * *";
-const std::string kMonthly = "30 2 7 * *";
 const std::string kHowToRun = "to run it now, start its command line by hand, without --max-delay";
-
-struct Operator {
-  std::string user;
-  std::string host;
-};
-const Operator kAlice{"alice", "web1"};
-const Operator kBob{"bob", "db1"};
-
-/// Servers with a virtual clock. The commands run with -q.
-class Fleet {
- public:
-  explicit Fleet(std::size_t servers) : quorum(servers), time(quorum.arguments(), masters()) {}
-
-  ProcessResult run(const Args& args, const Operator& by = kAlice) {
-    time.host = by.host;
-    return time.launch({"-q"}).args(args).env("SUDO_USER", by.user).run();
-  }
-  /// Checks that the command exits with `status` and prints nothing.
-  void run_silently(const Args& args, const Operator& by = kAlice, int status = 0) {
-    const ProcessResult result = run(args, by);
-    INFO(Json(args).dump());
-    CHECK_EXIT(result, exit_with(status));
-    CHECK(result.out + result.err == "");
-  }
-  /// The lines of standard error of a command that must exit with 0.
-  Lines errors(const Args& args, const Operator& by = kAlice) {
-    const ProcessResult result = run(args, by);
-    CHECK_EXIT(result, exit_with(0));
-    return lines_of(result.err);
-  }
-  /// The same for a command that must print exactly one.
-  std::string error(const Args& args, const Operator& by = kAlice) {
-    const Lines lines = errors(args, by);
-    INFO(Json(args).dump(), " printed ", Json(lines).dump());
-    REQUIRE(lines.size() == 1);
-    return lines[0];
-  }
-  void cron(const std::string& name, const std::string& schedule = kDaily) {
-    run_silently({"--schedule", schedule, name, "true"});
-  }
-  /// The time ranges under `member` in the JSON history, as "FIRST xCOUNT".
-  Lines ranges(const std::string& name, const char* member) const {
-    Lines lines;
-    for (const Json& range : time.history(name).value(member, Json::array()))
-      lines.push_back(range.at("first").get<std::string>() + " x" + range.at("count").dump());
-    return lines;
-  }
-
-  Quorum quorum;
-  VirtualTime time;
-
- private:
-  std::vector<RedisServer*> masters() {
-    std::vector<RedisServer*> servers;
-    for (std::size_t i = 0; i < quorum.size(); ++i) servers.push_back(&quorum[i]);
-    return servers;
-  }
-};
-
-/// Runs the rest of the test case once on one server, and once on three.
-std::size_t one_or_three() {
-  std::size_t servers = 1;
-  SUBCASE("one server") {}
-  SUBCASE("three servers") {
-    servers = 3;
-  }
-  return servers;
-}
 
 TEST_CASE("--resume and --history list a time that a pause has skipped") {
   const std::size_t servers = one_or_three();
@@ -107,7 +28,7 @@ TEST_CASE("--resume and --history list a time that a pause has skipped") {
       fleet.run_silently({"--pause", "10m", operand});
       // The time is listed whether or not a host has tried to start the job.
       fleet.time.advance_to(31 * kDay + 1);
-      if (!has_expired) fleet.run_silently({"--schedule", kMonthly, "monthly", "true"}, kBob, 75);
+      if (!has_expired) CHECK_REFUSED(fleet.run({"--schedule", kMonthly, "monthly", "true"}, kBob));
       fleet.time.advance_to(31 * kDay + (has_expired ? kHour : 2 * kMinute));
       CHECK(fleet.error({"--resume", operand})
                 .ends_with(" monthly: skipped by a pause: 2030-02-07 02:30:00; next run "
@@ -163,7 +84,7 @@ TEST_CASE("of several pauses, the --resume that ends the last one lists the skip
   fleet.run_silently({"--pause", "3h", "*"});
   fleet.run_silently({"--pause", "inf", "billing-*"}, kBob);
   fleet.time.advance_to(kDay + kHour);
-  fleet.run_silently({"--resume", "*"});
+  CHECK(contains(fleet.error({"--resume", "*"}), "another user's pause remains"));
   fleet.time.advance_to(2 * kDay + kHour);
   CHECK(contains(fleet.error({"--resume", "billing-*"}, kBob),
                  "billing-run: skipped by a pause: 2 times, from 2030-01-08 02:30:00 to "));
@@ -217,22 +138,21 @@ TEST_CASE(
       75);
 }
 
-TEST_CASE("--pause says whose pause it extends or does not shorten") {
+TEST_CASE(
+    "--pause says if it extends or does not shorten the same user's pause from another host") {
   Fleet fleet(one_or_three());
   for (const char* const name : {"a", "b"}) fleet.cron(name);
-  fleet.run_silently({"--pause", "8h", "*", "--note", "incident"}, kBob);
+  fleet.run_silently({"--pause", "8h", "*", "--note", "incident"}, {"alice", "db1"});
   const std::string kept = fleet.error({"--pause", "10m", "*"});
   CHECK(
       kept.starts_with("redlock-run: this does not shorten an earlier pause, set with '*', for 2 "
                        "of 2 jobs (a, b): " +
-                       phrase::kPausedBy + "bob on db1 until 2030-01-07 10:30:"));
+                       phrase::kPausedBy + "alice on db1 until 2030-01-07 10:30:"));
   CHECK(kept.ends_with("; note: incident"));
-  CHECK(fleet.time.history("a")["pause"]["user"] == "bob");
+  CHECK(fleet.time.history("a")["pause"]["host"] == "db1");
 
-  // Another user on the same host counts as another person, and so does the same user elsewhere.
   fleet.run_silently({"--pause", "1h", "a"});
-  CHECK(contains(fleet.error({"--pause", "2h", "a"}, {"carol", "web1"}),
-                 "a: this extends an earlier pause: " + phrase::kPausedBy + "alice on web1 until"));
+  fleet.run_silently({"--pause", "2h", "a"}, {"carol", "web1"});
   CHECK(contains(fleet.error({"--pause", "inf", "a"}, {"carol", "web2"}),
                  "a: this extends an earlier pause: " + phrase::kPausedBy + "carol on web1 until"));
   // The job stays paused for longer than requested, so this is reported even to the same person.
@@ -241,59 +161,33 @@ TEST_CASE("--pause says whose pause it extends or does not shorten") {
             "carol on web2 until --resume");
 }
 
-TEST_CASE("--resume NAME reports each pause of others that it ends; --pause NAME ends none") {
+TEST_CASE("--resume reports each pause of another user or host that it ends") {
   Fleet fleet(one_or_three());
   fleet.cron("db-main");
   fleet.run_silently({"--pause", "inf", "db-*"}, kBob);
-  fleet.run_silently({"--pause", "1h", "*-main"}, {"carol", "web2"});
+  fleet.run_silently({"--pause", "1h", "*-main"}, {"alice", "web2"});
   fleet.run_silently({"--pause", "1h", "*"});
   fleet.run_silently({"--pause", "2h", "db-main"});
 
+  const std::string ends = "redlock-run: db-main: this ends an earlier pause, set with ";
   const Lines errors = fleet.errors({"--resume", "db-main"});
   REQUIRE(errors.size() == 2);
-  const std::string ends = "redlock-run: db-main: this ends an earlier pause, set with ";
-  CHECK(errors[0] == ends + "'db-*': " + phrase::kPausedBy + "bob on db1 until --resume");
-  CHECK(errors[1].starts_with(ends + "'*-main': " + phrase::kPausedBy + "carol on web2 until "));
-}
-
-TEST_CASE("--resume GLOB says whose pause it ends after its own has expired") {
-  const std::size_t servers = one_or_three();
-  for (const Operator& other : {kBob, kAlice}) {
-    Fleet fleet(servers);
-    for (const char* const name : {"billing-a", "billing-b", "web"}) fleet.cron(name);
-    fleet.run_silently({"--pause", "10m", "*"});
-    fleet.time.advance_to(kHour);
-    fleet.run_silently({"--pause", "inf", "billing-*"}, other);
-    CHECK(fleet.error({"--resume", "*"}) ==
-          "redlock-run: this ends an earlier pause, set with 'billing-*', for 2 of 3 jobs "
-          "(billing-a, billing-b): " +
-              phrase::kPausedBy + other.user + " on " + other.host + " until --resume");
-    fleet.run_silently({"billing-a", "true"});
-  }
+  CHECK(errors[1].starts_with(ends + "'*-main': " + phrase::kPausedBy + "alice on web2 until "));
+  CHECK(fleet.error({"--resume", "--yes", "db-main"}) ==
+        ends + "'db-*': " + phrase::kPausedBy + "bob on db1 until --resume");
 }
 
 TEST_CASE("with --json, a removed pause is a JSON error, and at most five jobs are named") {
   Fleet fleet(1);
   for (const char* const name : {"a", "b", "c", "d", "e", "f"}) fleet.cron(name);
   fleet.run_silently({"--pause", "inf", "*"}, kBob);
-  const ProcessResult resumed = fleet.run({"--json", "--resume", "*"});
+  const ProcessResult resumed = fleet.run({"--json", "--resume", "--yes", "*"});
   CHECK_EXIT(resumed, exit_with(0));
   CHECK(Json::parse(resumed.out).size() == 6);
   CHECK(Json::parse(resumed.err).at("level") == "error");
   CHECK(Json::parse(resumed.err).at("message") ==
         "this ends an earlier pause, set with '*', for 6 of 6 jobs (a, b, c, d, e, ...): " +
             phrase::kPausedBy + "bob on db1 until --resume");
-}
-
-TEST_CASE("--forget says whose pause it ends") {
-  Fleet fleet(one_or_three());
-  fleet.cron("job");
-  fleet.run_silently({"--pause", "inf", "job"}, kBob);
-  CHECK(Json::parse(fleet.error({"--json", "--forget", "--yes", "job"})).at("message") ==
-        "this ends an earlier pause: " + phrase::kPausedBy + "bob on db1 until --resume");
-  fleet.cron("job");
-  fleet.run_silently({"--pause", "inf", "job"});
-  CHECK(fleet.errors({"--forget", "--yes", "job"}).empty());
 }
 
 TEST_CASE("--break and --forget of one occurrence end neither a pause nor an alarm") {
@@ -353,7 +247,7 @@ TEST_CASE("a mistyped name is also reported while one server of three is down") 
   fleet.run_silently({"--pause", "1h", "nightly"});
 }
 
-TEST_CASE("setting, extending and ending one's own pause is silent, beside those of others") {
+TEST_CASE("setting, extending and ending one's own pause is silent, beside others by name") {
   Fleet fleet(one_or_three());
   for (const char* const name : {"billing-a", "web", "held"}) fleet.cron(name);
   for (const char* const operand : {"web", "*"}) {
@@ -363,8 +257,8 @@ TEST_CASE("setting, extending and ending one's own pause is silent, beside those
   }
   fleet.run_silently({"--pause", "10m", "web"}, kBob);
   fleet.time.advance_to(kHour);
-  fleet.run_silently({"--pause", "inf", "billing-*"}, kBob);
-  fleet.run_silently({"--pause", "inf", "held"}, kBob);
+  for (const char* const name : {"billing-a", "held"})
+    fleet.run_silently({"--pause", "inf", name}, kBob);
   fleet.run_silently({"--pause", "10m", "*"});
   fleet.run_silently({"--resume", "*"});
   for (const char* const name : {"billing-a", "held"})
@@ -454,4 +348,4 @@ TEST_CASE("a cron line that waits reports each pause twice a day, on one host") 
 }
 
 }  // namespace
-}  // namespace redlock::test::control_effects
+}  // namespace redlock::test::team

@@ -195,17 +195,12 @@ TEST_CASE("--break reports what it has deleted if a holder changes during the pr
   }
 }
 
-TEST_CASE("--forget does not start the runs that wait behind a cooldown or a pause") {
+TEST_CASE("--forget does not start the runs that wait behind a cooldown") {
   RedisServer server;
   server.command({"ACL", "SETUSER", "u", "on", ">pw", "~lock:*", "~{lock:*", "+eval", "+get",
                   "+set", "+pttl", "+pexpire", "+del"});
   const OnceJob job(server);
-  SUBCASE("cooldown") {
-    CHECK_EXIT(job.launch({"--min-hold", "1h"}).run(), exit_with(0));
-  }
-  SUBCASE("pause") {
-    CHECK_EXIT(job.manage({"--pause", "1h"}), exit_with(0));
-  }
+  CHECK_EXIT(job.launch({"--min-hold", "1h"}).run(), exit_with(0));
   Run waiter = job.launch({"-w", "1h"}).start();
   waiter.run_until([&] { return server.exists("{lock:job}:waiters"); });
   for (const std::string& url : {server.url(), server.url("u:pw")}) {

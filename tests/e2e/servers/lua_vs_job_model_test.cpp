@@ -244,10 +244,11 @@ class Sequence {
   }
 
   void resume() {
-    const std::string glob = pick_glob();
-    const store::PauseReply reply = store::parse_pause_reply(
-        evaluate(store::resume_command(store::pause_key(key_), glob, from_unix(now_))));
-    REQUIRE(model_.resume(glob, now_) == (reply.code == store::scripts::Code::ok));
+    store::GlobPause like;
+    like.glob = pick_glob();
+    const store::PauseReply reply = store::parse_pause_reply(evaluate(
+        store::resume_command(store::pause_key(key_), like, store::Users::own, from_unix(now_))));
+    REQUIRE(model_.resume(like.glob, now_) == (reply.code == store::scripts::Code::ok));
     if (reply.code == store::scripts::Code::ok) covered.insert("resumed");
   }
 

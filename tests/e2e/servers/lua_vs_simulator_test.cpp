@@ -529,7 +529,8 @@ class Sequence {
     node_.resume_job();
     bool was_paused = false;
     for (const std::string& key : {store::pause_key(identity_.key), identity_.key.get()})
-      was_paused |= evaluate(store::resume_command(key)).elements.at(0).integer == 1;
+      was_paused |=
+          evaluate(store::resume_command(key, {}, store::Users::all)).elements.at(0).integer == 1;
     if (was_paused) evaluate(store::notify_command(identity_.key));
   }
 

@@ -110,14 +110,13 @@ class StoredJob {
   void pause(const std::string& glob, std::int64_t now, std::int64_t end) {
     if (now >= pause_end()) pauses_.clear();
     if (end > pauses_[glob].end) pauses_[glob] = {now, end};
-    drop_ended_globs(now);
   }
 
-  /// --resume. Returns whether it has ended a pause.
+  /// --resume, by the only user. Returns whether it has ended a pause.
   bool resume(const std::string& glob, std::int64_t now) {
-    if (!end_pauses(glob, now)) return false;
-    drop_ended_globs(now);
-    return true;
+    return std::erase_if(pauses_, [&](const auto& pause) {
+             return (glob.empty() || pause.first == glob) && pause.second.end > now;
+           }) > 0;
   }
 
   /// When the last pause ends or has ended; kEndless if only --resume ends it.
@@ -356,28 +355,6 @@ class StoredJob {
   const Period& last_pause() const {
     return std::ranges::max_element(pauses_, {}, [](const auto& one) { return one.second.end; })
         ->second;
-  }
-
-  /// Ends the pauses that `glob` selects. Returns whether there was one.
-  bool end_pauses(const std::string& glob, std::int64_t now) {
-    if (now >= pause_end()) pauses_.clear();
-    const bool ends_all_globs = !pauses_.contains(glob);
-    bool has_ended = false;
-    for (auto& [its_glob, pause] : pauses_) {
-      const bool is_selected =
-          glob.empty() || its_glob == glob || (ends_all_globs && !its_glob.empty());
-      if (!is_selected || pause.end <= now) continue;
-      pause.end = 0;
-      has_ended = true;
-    }
-    return has_ended;
-  }
-
-  /// The key lists the ended pauses of globs only while one of a glob remains.
-  void drop_ended_globs(std::int64_t now) {
-    const auto is_glob = [](const auto& one) { return !one.first.empty(); };
-    const auto remains = [&](const auto& one) { return is_glob(one) && one.second.end > now; };
-    if (std::ranges::none_of(pauses_, remains)) std::erase_if(pauses_, is_glob);
   }
 
   RunPointer holder_;
