@@ -47,6 +47,16 @@ std::string paused_text(const config::LockConfig& lock, const core::Lease& lease
   return "COMMAND was not started: " + render::holder_text(lease, lock.slot_keys, now);
 }
 
+std::string paused_time_text(const config::LockConfig& lock, const core::Lease& lease,
+                             TimePoint now) {
+  const std::string reason = fmt::format(
+      "the job is not due again until {}; to run it sooner, start its command line by hand after "
+      "the pause, without --max-delay; it is {}",
+      local_time(lock.occurrence.details.next_due),
+      render::holder_text(lease, lock.slot_keys, now));
+  return skipped_text(lock.occurrence, reason);
+}
+
 std::string late_text(const config::OccurrenceConfig& occurrence, std::size_t starts) {
   const std::string subject = starts == 0 ? "it" : fmt::format("attempt {}", starts + 1);
   const Duration delay = to_duration(os::wall_now() - occurrence.details.due);

@@ -1,0 +1,94 @@
+// One host reports that a pause has skipped a job that runs weekly or less often.
+#include <doctest/doctest.h>
+
+#include <string>
+
+#include "e2e/admin/fleet.h"
+#include "support/phrases.h"
+
+namespace redlock::test::team {
+namespace {
+
+const std::string kNotDueAgain = "the job is not due again until ";
+
+/// Whether a run of "job" that a pause refuses prints the report. It may print nothing else.
+bool reports_pause(Fleet& fleet, const std::string& schedule, Args options = {},
+                   const Operator& host = kAlice) {
+  options.append_range(Args{"--schedule", schedule, "job", "true"});
+  const ProcessResult result = fleet.run(options, host);
+  CHECK_REFUSED(result);
+  CHECK_MESSAGE((result.err.empty() || contains(result.err, kNotDueAgain)), result.err);
+  return !result.err.empty();
+}
+
+TEST_CASE("one host reports the monthly time that a freeze skips, and its advice runs the job") {
+  Fleet fleet = single_or_degraded();
+  fleet.cron("job", kMonthly);
+  fleet.time.advance_to(31 * kDay - 10 * kMinute);
+  fleet.run_silently({"--pause", "30m", "--note", "release", "*"}, kBob);
+
+  fleet.time.advance_to(31 * kDay + 1);
+  const ProcessResult first = fleet.run({"--schedule", kMonthly, "job", "true"});
+  CHECK_REFUSED(first);
+  CHECK(first.err.starts_with("redlock-run: job: occurrence '2030-02-07T02:30' " +
+                              phrase::kWasSkipped + ": " + kNotDueAgain + "2030-03-07 02:30:00; "));
+  CHECK(contains(first.err, phrase::kPausedBy + "bob on db1 until 2030-02-07 02:50:"));
+  CHECK(first.err.ends_with("; note: release\n"));
+  CHECK(lines_of(first.err).size() == 1);
+  CHECK_FALSE(reports_pause(fleet, kMonthly, {}, kBob));
+
+  fleet.time.advance_to(31 * kDay + kHour);
+  CHECK(fleet.run({"--schedule", kMonthly, "job", "echo", "ran"}).out == "ran\n");
+}
+
+TEST_CASE("a long pause is reported for each time of a weekly job, but not for a Friday") {
+  Fleet fleet = single_or_degraded();
+  const std::string weekly = "30 2 * * 1";
+  fleet.cron("job", weekly);
+  fleet.run_silently({"--pause", "inf", "job"});
+  for (const int day : {7, 14}) {
+    fleet.time.advance_to(day * kDay + 1);
+    CHECK(reports_pause(fleet, weekly));
+    fleet.time.advance_to((day + 1) * kDay);
+    CHECK_FALSE(reports_pause(fleet, weekly));
+  }
+
+  fleet.time.advance_to(18 * kDay + 1);
+  CHECK_FALSE(reports_pause(fleet, "30 2 * * 1-5"));
+  // The next time is exactly six days later.
+  fleet.time.advance_to(22 * kDay + 1);
+  CHECK_FALSE(reports_pause(fleet, "30 2 * * 1,2"));
+}
+
+TEST_CASE("a paused time that already has an attempt is not reported") {
+  Fleet fleet = single_or_degraded();
+  CHECK_EXIT(fleet.run({"--schedule", kMonthly, "--attempts", "3", "job", "false"}), exit_with(1));
+  fleet.run_silently({"--pause", "inf", "job"});
+  CHECK_FALSE(reports_pause(fleet, kMonthly, {"--attempts", "3"}));
+}
+
+TEST_CASE("a polled job reports a pause once that outlasts its --max-delay or its occurrence") {
+  Fleet fleet = single_or_degraded();
+  fleet.cron("job", kMonthly);
+  const auto poll = [&fleet](const char* max_delay) {
+    return reports_pause(fleet, kMonthly, {"--max-delay", max_delay});
+  };
+
+  fleet.time.advance_to(31 * kDay + 1);
+  fleet.run_silently({"--pause", "30m", "job"});
+  CHECK_FALSE(poll("1h"));
+  fleet.run_silently({"--pause", "2h", "job"});
+  CHECK_FALSE(poll("inf"));
+  CHECK(poll("1h"));
+
+  // After the pause, the polls do not report the same time as too late.
+  fleet.time.advance_to(31 * kDay + 3 * kHour);
+  CHECK_FALSE(poll("1h"));
+
+  fleet.time.advance_to(59 * kDay + 1);
+  fleet.run_silently({"--pause", "40d", "job"});
+  CHECK(poll("inf"));
+}
+
+}  // namespace
+}  // namespace redlock::test::team
