@@ -6,6 +6,7 @@
 
 #include "admin/actions.h"
 #include "admin/job_name.h"
+#include "admin/own_origin.h"
 #include "admin/write_pipeline.h"
 #include "base/wall_time.h"
 #include "config/exit_code.h"
@@ -62,7 +63,8 @@ AcknowledgeResult store_acknowledgment(const config::Config& config, client::Bat
   }
 
   // Without a new mark, the previous one is stored again, because only a minority may have it.
-  const store::Acknowledgment stored = mark.value_or(job.acknowledged);
+  store::Acknowledgment stored = mark.value_or(job.acknowledged);
+  if (mark) stored.origin = own_origin(config);
   if (is_known && stored != store::Acknowledgment()) {
     const auto updates = client.query<AcknowledgeUpdate>(client::Scope::update, config, stored);
     job::add_new_problems(problems, job::problems_of(updates));

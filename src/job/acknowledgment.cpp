@@ -42,4 +42,10 @@ bool covers_last_failure(const store::Acknowledgment& mark, const Job& job) {
   return run == nullptr || run->ended() <= mark.failures;
 }
 
+bool has_current_acknowledgment(const Job& job) {
+  if (!job.schedule || job.acknowledged == store::Acknowledgment()) return false;
+  const std::optional<Run>& success = job.schedule->last_success;
+  return !success || success->ended() < job.acknowledged.time();
+}
+
 }  // namespace redlock::job

@@ -1,4 +1,5 @@
-// Decides what --acknowledge stores; see rule 4 of "Due time" in redlock-run(1).
+// Decides what --acknowledge stores, and how long it is shown; see rule 4 of "Due time" in
+// redlock-run(1).
 #pragma once
 
 #include <optional>
@@ -16,5 +17,8 @@ std::optional<store::Acknowledgment> acknowledgment_of(const Job& job, WallTime 
 /// False if the run in progress has started in the second in which the last one has failed. The
 /// mark has only seconds, so it cannot cover just one of them.
 bool covers_last_failure(const store::Acknowledgment& mark, const Job& job);
+
+/// Whether `job` has an acknowledgment that no scheduled success has followed.
+bool has_current_acknowledgment(const Job& job);
 
 }  // namespace redlock::job
