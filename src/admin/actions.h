@@ -8,9 +8,10 @@
 
 namespace redlock::admin {
 
-/// --break: prompts unless --yes was given, and deletes the key wherever its holder is unchanged.
-/// Returns 0 if the lock was broken or free; 75 if the holder has changed, the user declined, or
-/// there is only a pause or a slot that was not specified; 64 without a terminal for the prompt.
+/// --break: prompts unless --yes was given, takes the lock from its holder, and frees it once that
+/// has stopped, which can take 30 s. Returns 0 if the lock is free; 75 if the job may still be
+/// running, the holder has changed, the user declined, or there is only a pause or a slot that was
+/// not specified; 64 without a terminal for the prompt.
 int break_lock(const config::Config& config, client::BatchClient& client, Log& log);
 
 /// --pause adds or extends a pause; --resume deletes the user's, and notifies the waiters. For a

@@ -1,97 +1,36 @@
-// --break: forcibly releases a lock.
+// --break: takes a lock from its holder, and frees it; see break.h.
+#include "admin/break.h"
+
 #include <algorithm>
+#include <ranges>
 #include <set>
 
 #include "admin/actions.h"
 #include "admin/confirm.h"
 #include "admin/job_name.h"
+#include "admin/own_origin.h"
 #include "base/printable.h"
 #include "config/exit_code.h"
 #include "inspect/job_json.h"
 #include "inspect/job_text.h"
 #include "inspect/output.h"
 #include "job/read_job.h"
-#include "os/identity.h"
 #include "render/holder_text.h"
-#include "store/keys.h"
-#include "store/scripts.h"
 
 namespace redlock::admin {
 namespace {
-
-using store::scripts::Code;
 
 bool has_holder(const job::Lock& lock) {
   return lock.holder.has_value();
 }
 
-/// Deletes each of the job's `locks` on one server, unless its holder there has changed. `job` must
-/// outlive the query.
-class BreakQuery : public client::Pipeline {
- public:
-  BreakQuery(const job::Job& job, std::size_t index) : Pipeline(Routing::sticky) {
-    // Counts a server whose lock could not be read as failed, because it keeps its key.
-    for (const job::Problem& problem : job.lock_problems) {
-      if (problem.server_index == index) failure = problem.failure;
-    }
-
-    for (const job::Lock& lock : job.locks) {
-      const std::optional<store::LockStatus>& status = lock.servers[index].status;
-      if (!lock.holder || !status || (!status->exists && status->pause)) continue;
-
-      // Also sends the script to a server without the key, which may have got it during the prompt.
-      const std::string& token = status->exists ? status->holder : lock.holder->holder;
-      const auto slot = lock.slot > 0 ? std::optional<std::size_t>(lock.slot - 1) : std::nullopt;
-      send_break(store::break_command(lock.key, job.key, token, slot), lock, token);
-    }
-  }
-
-  /// The Lock::slot of each lock that has a different holder here, and was therefore not deleted.
-  std::set<std::uint32_t> changed;
-  /// Why the break could not be recorded in the history; empty if there was no error.
-  std::string history_error;
-
- private:
-  void send_break(const redis::Command& command, const job::Lock& lock, const std::string& token) {
-    send(command, [this, &lock, &token](const redis::Reply& reply) {
-      if (!redis::needs_fewer_keys(reply) && !redis::rejects_script_or_keys(reply.text))
-        return on_break_reply(reply, lock, token);
-      // Deletes the key without a notification. The waiters find out by polling.
-      send(store::delete_command(lock.key, token),
-           [this, &lock, &token](const redis::Reply& next) { on_break_reply(next, lock, token); });
-    });
-  }
-
-  void on_break_reply(const redis::Reply& reply, const job::Lock& lock, const std::string& token) {
-    const std::optional<Code> code = store::scripts::code_of(reply);
-    if (!code) failure = redis::classify_unexpected(reply);
-    if (code && code != Code::ok && code != Code::not_found) changed.insert(lock.slot);
-
-    const std::optional<store::Holder> holder = store::parse_holder(token);
-    if (code != Code::ok || !holder || holder->finished) return;
-    // Records the break in the histories of both NAME#N and NAME: the key may be a job or a slot.
-    record_break(lock.key, token);
-    if (const auto slot = store::split_slot(lock.key)) record_break(slot->first, token);
-  }
-
-  void record_break(const LockKey& key, const std::string& token) {
-    const std::string by = os::user_name() + "@" + os::host_name();
-    for (const redis::Command& command : store::record_break_commands(key, token, by)) {
-      send(command, [this](const redis::Reply& reply) {
-        if (reply.kind != redis::Reply::Kind::error || redis::is_key_denied(reply.text)) return;
-        history_error = redis::server_error_text(reply.text);
-      });
-    }
-  }
-};
-
-/// Reports what has happened to one lock. Returns whether a quorum no longer has its key (yes), a
+/// Reports what has happened to one lock. Returns whether its holder has lost a quorum (yes), a
 /// new holder blocks it (no), or that depends on the servers that have failed.
-job::Answer report_removal(const job::Lock& lock, const std::list<BreakQuery>& queries, Log& log) {
-  const auto has_changed = [&lock](const BreakQuery& one) {
+job::Answer report_removal(const job::Lock& lock, const std::list<BreakUpdate>& queries, Log& log) {
+  const auto has_changed = [&lock](const BreakUpdate& one) {
     return one.changed.contains(lock.slot);
   };
-  const auto may_have_key = [&](const BreakQuery& one) { return one.failure || has_changed(one); };
+  const auto may_have_key = [&](const BreakUpdate& one) { return one.failure || has_changed(one); };
   const auto blocking = static_cast<std::ptrdiff_t>(job::blocking_count(lock.servers.size()));
   const std::string holder = lock.slot > 0 ? "the holder of " + printable(lock.name) : "the holder";
 
@@ -101,7 +40,7 @@ job::Answer report_removal(const job::Lock& lock, const std::list<BreakQuery>& q
     return job::Answer::no;
   }
 
-  for (const BreakQuery& query : queries) {
+  for (const BreakUpdate& query : queries) {
     if (has_changed(query))
       log.warning(query.server + ": " + holder +
                   " has changed on this server, which keeps its key");
@@ -111,22 +50,25 @@ job::Answer report_removal(const job::Lock& lock, const std::list<BreakQuery>& q
   return is_removed ? job::Answer::yes : job::Answer::unknown;
 }
 
-/// Deletes the job's `locks`, and returns the exit status.
-int remove_locks(const config::Config& config, client::BatchClient& client, const job::Job& job,
-                 Log& log) {
-  const std::list<BreakQuery> queries = client.query<BreakQuery>(client::Scope::update, job);
-  for (const BreakQuery& query : queries) {
+/// Takes the `targets` from their holders, and frees them. Returns the exit status.
+int break_targets(const config::Config& config, client::BatchClient& client, const job::Job& job,
+                  const BreakTargets& targets, Log& log) {
+  const auto queries =
+      client.query<BreakUpdate>(client::Scope::update, job, targets, own_origin(config));
+  for (const BreakUpdate& query : queries) {
     if (query.history_error.empty()) continue;
     log.error(query.server + ": cannot record the break in the history: " + query.history_error);
   }
 
   std::set<job::Answer> answers;
-  std::string broken;
-  for (const job::Lock& lock : job.locks) {
-    const job::Answer answer = report_removal(lock, queries, log);
+  std::set<std::uint32_t> taken;
+  BreakTargets held;
+  for (const auto& [slot, target] : targets) {
+    const job::Answer answer = report_removal(lock_of_slot(job, slot), queries, log);
     answers.insert(answer);
-    if (answer == job::Answer::yes && lock.holder)
-      broken += printable(lock.name) + ": lock broken\n";
+    if (answer != job::Answer::yes) continue;
+    taken.insert(slot);
+    if (!target.runs.empty()) held.emplace(slot, target);
   }
 
   const bool is_known = !answers.contains(job::Answer::unknown);
@@ -134,10 +76,26 @@ int remove_locks(const config::Config& config, client::BatchClient& client, cons
   if (code != 0) log.error("the lock may still be held; check it with --status");
   if (answers.contains(job::Answer::no)) code = config::kExitHeld;
 
+  const int wait_code = held.empty() ? 0 : free_when_stopped(config, client, held, log);
+  if (code == 0) code = wait_code;
+  if (config.output.json) return code;
+
   // Prints that the lock was broken or, after a partial success, which of its slots were.
-  if (!config.output.json)
-    inspect::print(code == 0 ? printable(job.name) + ": lock broken\n" : broken);
+  if (code == 0) inspect::print_line(job.name, "lock broken");
+  for (const std::uint32_t slot : taken) {
+    if (code != 0 && !held.contains(slot))
+      inspect::print_line(lock_of_slot(job, slot).name, "lock broken");
+  }
   return code;
+}
+
+const char* question_for(const job::Job& job, const BreakTargets& targets) {
+  const auto is_repeated = [](const BreakTarget& target) { return target.broken_at.has_value(); };
+  if (std::ranges::any_of(std::views::values(targets), is_repeated))
+    return "Repeat --break? If the job has not ended, another run can then start beside it.";
+  if (std::ranges::any_of(job.locks, &job::Lock::may_have_command))
+    return "Break the lock? Its holder stops COMMAND at the next renewal.";
+  return "Break the lock? The next host to start runs the job again.";
 }
 
 /// Whether the script can compare the value of `lock`: it is a string, and was not truncated.
@@ -153,12 +111,13 @@ int break_if_confirmed(const config::Config& config, client::BatchClient& client
     return config::kExitHeld;
   }
 
-  const bool may_be_running = std::ranges::any_of(job.locks, &job::Lock::may_have_command);
-  const char* const question = may_be_running
-                                   ? "Break the lock? Its holder stops COMMAND at the next renewal."
-                                   : "Break the lock? The next host to start runs the job again.";
-  if (const int code = confirm(config, "break the lock", question, log); code != 0) return code;
-  return remove_locks(config, client, job, log);
+  BreakTargets targets;
+  for (const job::Lock& lock : job.locks) {
+    if (lock.holder) targets.emplace(lock.slot, lock);
+  }
+
+  const int code = confirm(config, "break the lock", question_for(job, targets), log);
+  return code != 0 ? code : break_targets(config, client, job, targets, log);
 }
 
 }  // namespace
@@ -178,7 +137,6 @@ int break_lock(const config::Config& config, client::BatchClient& client, Log& l
     if (!exists) code = config::kExitHeld;
   };
 
-  // Only reports a pause, which may keep other hosts from starting until the holder has stopped.
   if (job.pause)
     report_remaining("--break does not end the pause: " + render::pause_text(*job.pause));
   // Read the job again, now with its occurrences: they may be the only sign that it has ever run.

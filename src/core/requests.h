@@ -141,6 +141,8 @@ struct KeyHolder {
   bool is_retained = false;
   /// The job is paused. `token` and `remaining` describe the pause, which hides any other holder.
   bool is_pause = false;
+  /// --break has taken the key from the run that the other members describe. It is not renewed.
+  bool is_broken = false;
 };
 
 /// The parts of a reply that only the messages of a run need. No decision depends on them.

@@ -6,12 +6,23 @@
 #include "inspect/job_text.h"
 #include "inspect/output.h"
 #include "inspect/schedule_text.h"
+#include "job/acknowledgment.h"
 #include "job/job_state.h"
 #include "job/missed_times.h"
 #include "render/holder_text.h"
 
 namespace redlock::inspect {
 namespace {
+
+/// Who has used --break or --acknowledge, and when. The members of an empty `origin` are null.
+std::string action_json(WallTime time, const store::Holder& origin) {
+  return JsonObject()
+      .text("time", utc_time(time))
+      .json("user", text_or_null(origin.user))
+      .json("host", text_or_null(origin.host))
+      .json("note", text_or_null(origin.note))
+      .done();
+}
 
 void add_holder(JsonObject& object, const job::Job& job, const store::LockStatus& status) {
   std::string who = "null";
@@ -29,6 +40,8 @@ void add_holder(JsonObject& object, const job::Job& job, const store::LockStatus
   object.json("holder", who)
       .number("ends_in_ms", ends ? std::optional(status.remaining.ms()) : std::nullopt)
       .text("token", status.holder);
+  if (const std::optional<store::Break> broken = store::parse_break(status.holder))
+    object.json("break", action_json(broken->origin.since, broken->origin));
 }
 
 std::string server_json(const job::Job& job, const job::Lock::Server& server) {
@@ -170,6 +183,11 @@ void add_job_state(JsonObject& object, const job::Job& job, Duration tolerance) 
   }
 
   object.json("last_failure", failure ? run_json(*failure) : "null");
+  if (job::has_current_acknowledgment(job)) {
+    const store::Holder origin = job.acknowledged.origin.value_or(store::Holder());
+    object.json("acknowledgment", action_json(job.acknowledged.time(), origin));
+  }
+
   const std::string problem = schedule.problem.empty() ? alternation_text(job) : schedule.problem;
   if (!problem.empty()) object.text("schedule_problem", problem);
 }

@@ -48,19 +48,6 @@ std::string detail_line(const std::string& text) {
   return text.empty() ? "" : "  " + text + '\n';
 }
 
-/// One line for each pause, and one for its glob.
-std::string pauses_text(const job::Job& job) {
-  std::string text;
-  for (const job::StoredPause& pause : job.pauses) {
-    text += printable(job.name) + ": ";
-    if (pause.servers < job::blocking_count(job.server_count()))
-      text += fmt::format("on {} of {} servers: ", pause.servers, job.server_count());
-    text += render::pause_text(pause) + '\n';
-    if (!pause.glob.empty()) text += detail_line(fmt::format("set with '{}'", printable(pause.glob)));
-  }
-  return text;
-}
-
 std::string details_text(const job::Job& job, const store::LockStatus& status) {
   std::vector<std::string> facts;
   if (const auto holder = holder_of(job, status); holder && !holder->finished)
@@ -120,7 +107,7 @@ std::string status_text(const job::Job& job) {
   const job::Lock& lock = job.lock();
   const bool is_unknown = lock.state == job::Lock::State::unknown;
 
-  std::string text = pauses_text(job);
+  std::string text = job.pause ? pauses_text(job) : "";
   if (job.is_only_paused(lock) && lock.waiting() > 0)
     text += detail_line(waiters_text(lock.waiting()));
 
@@ -152,6 +139,19 @@ std::optional<store::Holder> holder_of(const job::Job& job, const store::LockSta
   const job::Run* const run = job.history.find(status.holder);
   if (holder && run != nullptr) holder->since = run->started;
   return holder;
+}
+
+std::string pauses_text(const job::Job& job) {
+  std::string text;
+  for (const job::StoredPause& pause : job.pauses) {
+    text += printable(job.name) + ": ";
+    if (pause.servers < job::blocking_count(job.server_count()))
+      text += fmt::format("on {} of {} servers: ", pause.servers, job.server_count());
+    text += render::pause_text(pause) + '\n';
+    if (!pause.glob.empty())
+      text += detail_line(fmt::format("set with '{}'", printable(pause.glob)));
+  }
+  return text;
 }
 
 std::string partial_pause_text(const job::PauseSpread& spread) {
@@ -214,6 +214,7 @@ std::string skip_reason_text(const store::Notice& notice) {
 
   switch (notice.kind) {
     case store::Notice::Kind::held:
+      if (store::parse_break(notice.detail)) return "lock held by --break";
       if (!run) return "lock held by another client";
       return fmt::format("lock {} by {} (pid {}) since {}", run->finished ? "retained" : "held",
                          host, run->pid, local_time(run->since));

@@ -16,6 +16,8 @@ std::vector<const job::Lock*> shown_slots(const job::Job& job);
 /// The holder in `status` as recorded in its token, with the start time of the job's history.
 std::optional<store::Holder> holder_of(const job::Job& job, const store::LockStatus& status);
 
+/// A line for each of the job's `pauses`, and another for its glob.
+std::string pauses_text(const job::Job& job);
 /// Which servers have the pause and which do not, and how to repair that.
 std::string partial_pause_text(const job::PauseSpread& spread);
 

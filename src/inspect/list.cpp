@@ -32,6 +32,10 @@ void add_lock_rows(SparseTable& table, const job::Job& job) {
       table.add({printable(job.name), holder->host, pid, local_time(holder->since), left,
                  servers(lock.agreeing), render::printable_occurrence(lock.occurrence),
                  holder->user, holder->note});
+    } else if (const std::optional<store::Break> broken = store::parse_break(status->holder)) {
+      const store::Holder& origin = broken->origin;
+      table.add({printable(job.name), origin.host, "broken", local_time(origin.since), left,
+                 servers(lock.agreeing), "", origin.user, origin.note});
     } else {
       const char* const who =
           store::is_reservation(status->holder) ? "the next waiter" : "another program";

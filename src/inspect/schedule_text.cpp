@@ -7,7 +7,9 @@
 #include "base/duration.h"
 #include "base/printable.h"
 #include "base/wall_time.h"
+#include "job/acknowledgment.h"
 #include "job/job_state.h"
+#include "render/holder_text.h"
 #include "schedule/canonical_text.h"
 
 namespace redlock::inspect {
@@ -24,6 +26,13 @@ std::string next_run_text(const job::Job& job) {
     return schedule.problem.empty() ? "" : "; next run unknown: " + schedule.problem;
   return fmt::format("; next run {}, in {}", local_time(*schedule.next),
                      format_duration(to_duration(*schedule.next - job.now)));
+}
+
+std::string acknowledgment_text(const store::Acknowledgment& acknowledged) {
+  const std::string text = "acknowledged at " + local_time(acknowledged.time());
+  if (!acknowledged.origin) return text + " by an unknown user";
+  return fmt::format("{} by {}{}", text, render::user_and_host(*acknowledged.origin),
+                     render::note_suffix(*acknowledged.origin));
 }
 
 }  // namespace
@@ -74,6 +83,7 @@ std::vector<std::string> schedule_lines(const job::Job& job, std::size_t max_gap
   std::vector lines{"schedule " + expression_text(schedule.expression, schedule.zone) +
                     next_run_text(job)};
   if (schedule.alternative) lines.push_back(alternation_text(job));
+  if (job::has_current_acknowledgment(job)) lines.push_back(acknowledgment_text(job.acknowledged));
 
   const job::Answer overdue = job::is_overdue(job, job::kDefaultTolerance);
   if (overdue == job::Answer::yes) {

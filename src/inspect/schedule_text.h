@@ -24,8 +24,9 @@ std::string other_work_text(const job::Job& job);
 /// A warning that recent runs alternate between two schedules, with the remedy; empty if not.
 std::string alternation_text(const job::Job& job);
 
-/// The schedule with the next run, whether the job is overdue, and the latest `max_gaps` groups of
-/// missed times. The lines have no newline. Empty for a job without a schedule.
+/// The schedule with the next run, any acknowledgment, whether the job is overdue, and the latest
+/// `max_gaps` groups of missed times. The lines have no newline. Empty for a job without a
+/// schedule.
 std::vector<std::string> schedule_lines(const job::Job& job, std::size_t max_gaps);
 
 }  // namespace redlock::inspect

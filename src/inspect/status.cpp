@@ -58,6 +58,7 @@ void print_status_text(const job::Job& job) {
   const auto line = [&job](const std::string& text) { print_line(job.name, text); };
   print(status_text(job));
   if (job.pause_spread.is_partial()) line(partial_pause_text(job.pause_spread));
+  if (!job.pause) print(pauses_text(job));
   if (job.is_pause_denied) line(std::string("pause unknown: ") + kPauseDenied);
   if (job.occurrence && job.occurrence->is_relevant) line(occurrence_text(*job.occurrence));
 

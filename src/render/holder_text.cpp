@@ -15,20 +15,19 @@
 namespace redlock::render {
 namespace {
 
-/// Returns "; note: TEXT" or "". It ends a message, so that TEXT cannot pass for another part.
-std::string note_suffix(const store::Holder& holder) {
-  return holder.note.empty() ? "" : "; note: " + holder.note;
-}
-
-std::string user_and_host(const store::Holder& holder) {
-  return holder.user.empty() ? holder.host : holder.user + " on " + holder.host;
-}
-
 WallTime end_time(const store::Pause& pause) {
   return whole_seconds(os::wall_now_ms() + whole_ms(pause.remaining));
 }
 
 }  // namespace
+
+std::string user_and_host(const store::Holder& holder) {
+  return holder.user.empty() ? holder.host : holder.user + " on " + holder.host;
+}
+
+std::string note_suffix(const store::Holder& holder) {
+  return holder.note.empty() ? "" : "; note: " + holder.note;
+}
 
 std::string pause_text(const store::Pause& pause) {
   std::string until = "--resume";
@@ -60,6 +59,10 @@ std::string holder_text(const std::string& token, const std::optional<store::Hol
   std::string text = "held by another program";
   if (token.empty()) {
     text = "held by another program (unknown format)";
+  } else if (const std::optional<store::Break> broken = store::parse_break(token)) {
+    note = note_suffix(broken->origin);
+    text = fmt::format("held since {} by the --break of {}, because the job may still be running",
+                       local_time(broken->origin.since), user_and_host(broken->origin));
   } else if (holder) {
     note = note_suffix(*holder);
     if (holder->finished && !left.is_infinite()) {

@@ -23,6 +23,11 @@ std::string holder_text(const core::Lease& lease, const std::vector<LockKey>& sl
 std::string holder_text(const std::string& token, const std::optional<store::Holder>& holder,
                         Duration left, const LockKey& key);
 
+/// Returns "alice on web-07", or only the host if no user is stored.
+std::string user_and_host(const store::Holder& holder);
+/// Returns "; note: TEXT" or "". It must end a message, so that TEXT cannot pass for another part.
+std::string note_suffix(const store::Holder& holder);
+
 /// Returns "paused by alice on web-07 until 2026-12-25 06:00:00 (7h59m left); note: maintenance".
 std::string pause_text(const store::Pause& pause);
 /// `pause` as a JSON object: user, host, since, and the nullable until, ends_in_ms and note.

@@ -27,7 +27,8 @@ bool is_full_screen() {
 /// Explains how `key` was lost. `why` must be `foreign` or `gone`.
 std::string lost_key_text(core::Loss why, const LockKey& key) {
   if (why == core::Loss::foreign)
-    return fmt::format("another client holds the key '{}' now", key.get());
+    return fmt::format("either --break was used, or another client holds the key '{}' now",
+                       key.get());
   return fmt::format(
       "either --break was used, or the key '{}' was deleted or evicted, or the server restarted "
       "without it",
@@ -134,9 +135,8 @@ void LeaseLogger::on(const core::Finish&, TimePoint) {
 }
 
 void LeaseLogger::on_keeper(pid_t keeper, const std::vector<pid_t>& pids) {
-  const bool retakes = config_.lock.on_lost == config::OnLost::retake;
-  log_survivors(pids, fmt::format("pid {} holds the lock until they exit{}", keeper,
-                                  retakes ? "" : ", or until --break"));
+  log_survivors(pids,
+                fmt::format("pid {} holds the lock until they exit, or until --break", keeper));
 }
 
 void LeaseLogger::on_survivors_left(const std::vector<pid_t>& pids) {

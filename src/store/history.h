@@ -34,7 +34,7 @@ enum class RunState {
   lost,
   survivors,
   running,     ///< no end is recorded
-  broken,      ///< no end is recorded, and --break has removed the lock
+  broken,      ///< no end is recorded, and --break has taken the lock
   unknown,     ///< no end is recorded, and the run no longer holds the lock
   unrecorded,  ///< never stored: a reader has found a run that has no entry
   other,       ///< a name that a later version has added

@@ -81,6 +81,14 @@ core::KeyHolder holder_of(const Reply& value) {
     return holder;
   }
 
+  if (const std::optional<Break> broken = parse_break(holder.token)) {
+    holder.is_broken = true;
+    holder.is_running = true;
+    holder.notifies_next = true;
+    holder.id = broken->run;
+    return holder;
+  }
+
   // Give the holder an ID that is the same on all servers: for a run its run ID, because the
   // attempt in its token may differ; for another client the key's whole value.
   const std::optional<Holder> parsed = parse_holder(holder.token);

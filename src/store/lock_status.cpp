@@ -56,6 +56,11 @@ std::optional<LockStatus> parse_lock_status(const Reply& reply) {
   return status;
 }
 
+redis::Command take_over_command(const LockKey& key, const std::string& holder,
+                                 const Break& broken) {
+  return redis::eval_command(scripts::kTakeOver, {key.get()}, {holder, format_break(broken)});
+}
+
 redis::Command break_command(const LockKey& key, const LockKey& base_key, const std::string& holder,
                              std::optional<std::size_t> slot) {
   // An empty RESULT skips the history, because the holder records its own end.

@@ -52,6 +52,10 @@ redis::Command single_key_status_command(const std::string& key);
 /// Parses the reply to status_command(); nullopt for an error or an unexpected reply.
 std::optional<LockStatus> parse_lock_status(const redis::Reply& reply);
 
+/// The command that replaces `holder` in `key` with `broken`, without changing when the key
+/// expires. Its reply is like that of break_command().
+redis::Command take_over_command(const LockKey& key, const std::string& holder,
+                                 const Break& broken);
 /// The command that deletes `key` if its value is still `holder`, and notifies the next waiter.
 /// `slot` is the index of `key` if the lock has several slots. The scripts::Code of the reply is
 /// `ok` if the key was deleted and `not_found` if it did not exist. Any other means a new holder.

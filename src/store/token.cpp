@@ -14,6 +14,8 @@ namespace {
 
 constexpr std::size_t kRunIdDigits = 32;
 constexpr std::string_view kNoteOpen = " [";
+/// It precedes the run ID, because the scripts let a run overwrite any value that starts with that.
+constexpr std::string_view kBreakPrefix = "break ";
 /// With these limits a token stays below the 512 bytes at which the scripts truncate it.
 constexpr std::size_t kMaxHostBytes = 120;
 constexpr std::size_t kMaxUserBytes = 64;
@@ -105,6 +107,28 @@ std::optional<Holder> parse_holder(std::string_view token) {
   std::optional<Holder> holder = parse_origin(token.substr(at + 1));
   if (holder) holder->finished = finished;
   return holder;
+}
+
+std::string format_break(const Break& broken) {
+  return fmt::format("{}{}@{}", kBreakPrefix, broken.run, format_origin(broken.origin));
+}
+
+std::optional<Break> parse_break(std::string_view token) {
+  if (!token.starts_with(kBreakPrefix)) return std::nullopt;
+  token.remove_prefix(kBreakPrefix.size());
+
+  const std::string_view run = take_field(token, "@");
+  const std::optional<Holder> origin = parse_origin(token);
+  if (run.size() != kRunIdDigits || !std::ranges::all_of(run, is_hex_digit) || !origin)
+    return std::nullopt;
+  return Break{std::string(run), *origin};
+}
+
+std::optional<std::string> active_run(std::string_view token) {
+  if (const std::optional<Break> broken = parse_break(token)) return broken->run;
+  const std::optional<Holder> holder = parse_holder(token);
+  if (!holder || holder->finished) return std::nullopt;
+  return std::string(token.substr(0, kRunIdDigits));
 }
 
 bool is_reservation(std::string_view token) {

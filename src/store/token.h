@@ -43,6 +43,22 @@ std::optional<Holder> parse_origin(std::string_view text);
 /// Parses a token written by make_token(); nullopt for any other value.
 std::optional<Holder> parse_holder(std::string_view token);
 
+/// A lock that --break has taken from a run, whose COMMAND may still be running.
+struct Break {
+  /// The ID of that run.
+  std::string run;
+  /// Who has used --break.
+  Holder origin;
+};
+
+/// Formats the value of a lock key that --break holds: `break RUNID@ORIGIN`.
+std::string format_break(const Break& broken);
+/// Parses a value written by format_break(); nullopt for any other.
+std::optional<Break> parse_break(std::string_view token);
+/// The ID of the run whose COMMAND may be running while a lock key has the value `token`: that of
+/// the holder, or of the run that --break has taken the lock from. nullopt if there is no such run.
+std::optional<std::string> active_run(std::string_view token);
+
 /// Whether `token` is RUNID.0, with which a release briefly reserves the lock for the next waiter.
 bool is_reservation(std::string_view token);
 

@@ -29,7 +29,7 @@ class OnceJob {
   OnceJob& operator=(const OnceJob&) = delete;
   ~OnceJob() {
     (void)starts();  // reports a repeat, even if the test has failed before its own check
-    if (exists(dir_.file("overlap"))) forbid_retry_if_concurrent(2);
+    if (has_overlapped()) forbid_retry_if_concurrent(2);
   }
 
   /// A run of the lock "job" whose COMMAND logs its occurrence and then executes `script`.
@@ -55,6 +55,9 @@ class OnceJob {
     return run;
   }
   void finish() const { touch(dir_.file("go")); }
+
+  /// Whether two commands have run at once with the same lock or slot.
+  bool has_overlapped() const { return exists(dir_.file("overlap")); }
 
   /// The occurrence of each start of COMMAND, followed by a semicolon. Calls forbid_retry() if more
   /// of them are repeats than allow_repeats() has declared.

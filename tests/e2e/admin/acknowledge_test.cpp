@@ -8,7 +8,9 @@
 #include <string>
 #include <vector>
 
+#include "e2e/admin/fleet.h"
 #include "e2e/once_job.h"
+#include "e2e/repeated_break.h"
 #include "e2e/virtual_time.h"
 #include "support/cluster.h"
 #include "support/phrases.h"
@@ -155,12 +157,50 @@ TEST_CASE("--acknowledge says that a killed run is not acknowledged while it hol
   CHECK(time.monitor() == exit_with(0));
 }
 
+TEST_CASE("the last acknowledgment is shown with its user and note until a scheduled success") {
+  team::Fleet fleet = team::single_or_degraded();
+  VirtualTime& time = fleet.time;
+  const auto check_shown = [&time](const std::string& user_and_note) {
+    for (const char* const action : {"--status", "--history"}) {
+      const std::string text = time.run({action, "job"}).out;
+      CHECK_MESSAGE(contains(text, "acknowledged at 2030-01-") == !user_and_note.empty(), text);
+      CHECK_MESSAGE(contains(text, user_and_note), text);
+      CHECK(Json::parse(time.run({action, "--json", "job"}).out).contains("acknowledgment") ==
+            !user_and_note.empty());
+    }
+  };
+
+  raise_alarm(time);
+  const std::string note = "ticket 4711 [schedule=x;zone=y;due=1]\t100%";
+  fleet.run_silently({"--acknowledge", "--note", note, "job"}, team::kBob);
+  const std::string by_bob = " by bob on db1; note: " + replace_all(note, "\t", "\\x09") + "\n";
+  check_shown(by_bob);
+  const Json stored = time.history("job").at("acknowledgment");
+  CHECK(stored.value("time", "").starts_with("2030-01-07T03:30:"));
+  CHECK(stored.at("user") == "bob");
+  CHECK(stored.at("host") == "db1");
+
+  // Neither an acknowledgment without effect, other work nor a further failure replaces it.
+  fleet.run_silently({"--acknowledge", "--note", "again", "job"});
+  fleet.run_silently({"job", "true"});
+  time.advance_to(kDay + 1);
+  cron(time, "job", 3);
+  check_shown(by_bob);
+
+  time.advance_to(kDay + kHour);
+  fleet.run_silently({"--acknowledge", "job"});
+  check_shown(" by alice on web1\n");
+  time.advance_to(2 * kDay + 1);
+  cron(time, "job");
+  check_shown("");
+}
+
 TEST_CASE("--acknowledge warns that a run can still fail after --break") {
   RedisServer server;
   VirtualTime time(server);
   const Run run = start_holder(time, {"--ttl", "1h", "--schedule", kDaily});
   time.advance_to(kHour);
-  CHECK_EXIT(time.run({"--break", "--yes", "job"}), exit_with(0));
+  const Run breaking = start_break(time.launch({"--break", "--yes", "job"}));
   CHECK(contains(time.run({"--acknowledge", "job"}).err, "may not have noticed --break yet"));
   CHECK(time.monitor() == exit_with(0));
 }

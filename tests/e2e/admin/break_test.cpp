@@ -1,4 +1,5 @@
-// --break with restricted permissions, partial failures and pauses, and its effect on the history.
+// --break with partial failures and pauses, and its effect on the history. break_exclusion_test.cpp
+// checks when it frees the lock.
 #include <doctest/doctest.h>
 #include <signal.h>
 #include <nlohmann/json.hpp>
@@ -8,6 +9,8 @@
 #include <string>
 #include <vector>
 
+#include "e2e/once_job.h"
+#include "e2e/repeated_break.h"
 #include "os/identity.h"
 #include "support/gateway.h"
 #include "support/lock_run.h"
@@ -26,18 +29,6 @@ Run start_holder(Launch launch) {
   Run run = launch.args({"--ttl", "1h", "job", "sh", "-c", "echo; exec sleep 3600"}).start();
   run.run_until([&run] { return !run.out().empty(); });
   return run;
-}
-
-TEST_CASE("--break works with the permissions for a single lock") {
-  RedisServer server;
-  server.command({"ACL", "SETUSER", "u", "on", ">pw", "~" + kJobKey, "~" + kJobFence,
-                  "~{lock:job}:history{*}:fence", "~{lock:job}:pause*", "+eval", "+get", "+set",
-                  "+pttl", "+pexpire", "+del"});
-  const Run holder = start_holder(redlock({"-r", server.url("u:pw")}));
-  const ProcessResult result = redlock({"-r", server.url("u:pw")}).args(kBreak).run();
-  CHECK_EXIT(result, exit_with(0));
-  CHECK(result.err == "");
-  CHECK(!server.exists(kJobKey));
 }
 
 TEST_CASE("--break fails if one of three servers cannot be read and another cannot delete") {
@@ -63,7 +54,7 @@ TEST_CASE("--break does not end a pause") {
   }
   CHECK_EXIT(redlock(server, {"--pause", "1h", "job"}).run(), exit_with(0));
   const std::optional<std::string> value = server.get(kJobKey);
-  const ProcessResult result = redlock(server, kBreak).run();
+  const ProcessResult result = break_twice(redlock(server, kBreak));
   CHECK_EXIT(result, exit_with(holder ? 0 : 75));
   CHECK(contains(result.err, "--break does not end the pause: " + phrase::kPausedBy));
   CHECK((server.get(kJobKey) != value) == holder.has_value());
@@ -76,10 +67,10 @@ TEST_CASE("the history shows a break until the holder records its end") {
     const Quorum quorum(3);
     const auto history = [&] { return redlock(quorum, {"--history", "job"}).run().out; };
     Run holder = start_holder(redlock(quorum, {"--slots", slots}));
-    CHECK_EXIT(redlock(quorum, {"--slots", slots}).args(kBreak).run(), exit_with(0));
+    Run breaking = start_break(redlock(quorum, {"--slots", slots}).args(kBreak));
     CHECK_MESSAGE(contains(history(), "lock " + phrase::kRemovedWithBreak), history());
     holder.signal(SIGTERM);
-    holder.wait();
+    CHECK_EXIT(breaking.wait(), exit_with(0));
     CHECK_MESSAGE(!contains(history(), phrase::kNoEndRecorded), history());
   }
 }
@@ -116,10 +107,12 @@ TEST_CASE("the holder and the history name who has used --break") {
 
 TEST_CASE("a run that ends first reports a --break, but does not take a deleted key for one") {
   RedisServer server;
-  const ProcessResult broken =
-      redlock(server, {"job", "sh", "-c", "\"$0\" -r \"$1\" --break --yes job; exit 3", binary(),
-                       server.url()})
-          .run();
+  const OnceJob job(server);
+  Run ending = job.hold({"--ttl", "1h"}, 3);
+  Run breaking = start_break(redlock(server, kBreak));
+  job.finish();
+  CHECK_EXIT(breaking.wait(), exit_with(0));
+  const ProcessResult broken = ending.wait();
   CHECK_EXIT(broken, exit_with(3));
   CHECK_MESSAGE(contains(broken.err, "the lock was " + phrase::kRemovedWithBreak + " by "),
                 broken.err);
@@ -140,7 +133,7 @@ TEST_CASE("a full history records a --break without the name, and keeps its entr
   std::string text = server.get(kJobHistory).value() + "0a1b2c3d.1 1 5 success ";
   text += std::string(2040 - text.size(), 'h') + ":1:2\n";
   server.set_px(kJobHistory, text, 60'000);
-  CHECK_EXIT(redlock(server, kBreak).run(), exit_with(0));
+  CHECK_EXIT(break_twice(redlock(server, kBreak)), exit_with(0));
   CHECK(server.get(kJobHistory) == text.replace(text.find("running"), 7, "broken"));
 }
 
@@ -152,7 +145,7 @@ TEST_CASE("--break removes a slot only if it is specified") {
   CHECK_EXIT(result, exit_with(75));
   CHECK(contains(result.err, "add --slots N for all"));
   CHECK(server.exists(kJobKey + slot));
-  CHECK_EXIT(redlock(server, {"--break", "--yes", "job" + slot}).run(), exit_with(0));
+  CHECK_EXIT(break_twice(redlock(server, {"--break", "--yes", "job" + slot})), exit_with(0));
   CHECK(contains(redlock(server, {"--history", "job"}).run().out,
                  "lock " + phrase::kRemovedWithBreak));
 }

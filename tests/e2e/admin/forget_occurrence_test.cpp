@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "e2e/once_job.h"
+#include "e2e/repeated_break.h"
 #include "store/keys.h"
 #include "store/lease_scripts.h"
 #include "store/token.h"
@@ -168,7 +169,7 @@ TEST_CASE("--forget warns about a start whose lock was broken") {
   const RedisServer server;
   const OnceJob job(server);
   const Run run = job.hold({"--once-for", "x", "--ttl", "1h"});
-  CHECK_EXIT(job.manage({"--break", "--yes"}), exit_with(0));
+  const Run breaking = start_break(redlock(server, {"--break", "--yes", "job"}));
   CHECK(contains(forget(job, "x").err, "may still be active"));
 }
 

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "e2e/once_job.h"
+#include "e2e/repeated_break.h"
 #include "support/cluster.h"
 #include "support/gateway.h"
 #include "support/phrases.h"
@@ -30,7 +31,6 @@ void check_forget_cycle(const OnceJob::Args& servers) {
   CHECK_EXIT(job.manage({"--forget", "--yes"}), exit_with(75));
   job.finish();
   CHECK_EXIT(run.wait(), exit_with(0));
-  CHECK_EXIT(job.manage({"--pause", "1h"}), exit_with(0));
   const ProcessResult result = job.manage({"--forget", "--yes", "--json"});
   CHECK_EXIT(result, exit_with(0));
   CHECK(nlohmann::json::parse(result.out).at("forgotten") == true);
@@ -41,7 +41,7 @@ void check_forget_cycle(const OnceJob::Args& servers) {
   CHECK_EXIT(job.manage({"--history", "--within", "1h"}), exit_with(0));
 }
 
-TEST_CASE("--forget removes a finished job with its occurrences, cooldown and pause") {
+TEST_CASE("--forget removes a finished job with its occurrences and cooldown") {
   SUBCASE("one server that hashes the last braces") {
     const RedisServer server;
     const Gateway gateway(server.port(), Gateway::use_last_hash_tag);
@@ -72,6 +72,7 @@ TEST_CASE("--forget covers all slots without --slots") {
   CHECK(contains(redlock(server, {"--status", "job#2"}).run().out, phrase::kPausedBy));
   CHECK_EXIT(redlock(server, {"--resume", "job#2"}).run(), exit_with(64));
   CHECK_EXIT(job.manage({"--forget", "--yes"}), exit_with(0));
+  CHECK_EXIT(job.manage({"--resume"}), exit_with(0));
   check_unlisted({"-r", server.url()});
 }
 
@@ -178,7 +179,8 @@ TEST_CASE("every action that removes something works on a full server") {
   const OnceJob job(server);
   const auto when_full = [&server](const OnceJob::Args& args) {
     server.command({"CONFIG", "SET", "maxmemory", "1"});
-    const ProcessResult result = redlock(server, args).run();
+    const Launch command = redlock(server, args).env("SUDO_USER", "alice");
+    const ProcessResult result = args[1] == "--break" ? break_twice(command) : command.run();
     server.command({"CONFIG", "SET", "maxmemory", "0"});
     CHECK_EXIT(result, exit_with(0));
     CHECK(!contains(result.err, "OOM"));
@@ -187,7 +189,6 @@ TEST_CASE("every action that removes something works on a full server") {
   SUBCASE("--forget") {
     CHECK_EXIT(job.launch({"--once-for", "x", "--once-per", "1h"}).run(), exit_with(0));
     when_full({"--yes", "--once-for", "x", "--forget", "job"});
-    CHECK_EXIT(job.manage({"--pause", "1h"}), exit_with(0));
     when_full({"--yes", "--forget", "job"});
     check_unlisted({"-r", server.url()});
   }
@@ -200,7 +201,8 @@ TEST_CASE("every action that removes something works on a full server") {
     CHECK_EXIT(job.run("x"), exit_with(0));
     CHECK_EXIT(job.manage({"--pause", "1h"}), exit_with(0));
     for (const char* const length : {"2h", "inf"}) {
-      CHECK_EXIT(redlock(server, {"--pause", length, "j*"}).run(), exit_with(0));
+      CHECK_EXIT(redlock(server, {"--pause", length, "j*"}).env("SUDO_USER", "alice").run(),
+                 exit_with(0));
       when_full({"--resume", "j*"});
       const std::int64_t left = server.command({"PTTL", kJobPause}).integer;
       CHECK((left > 0 && left <= 3'600'000));

@@ -185,7 +185,55 @@ TEST_CASE("an acknowledgment of the previous release stays valid, also after a p
   time.advance_to(2 * kHour);
   CHECK_EXIT(time.run({"--pause", "1m", "job"}), exit_with(0));
   CHECK(time.run({"--acknowledge", "job"}).out == "job: nothing to acknowledge\n");
+  CHECK(contains(time.run({"--status", "job"}).out, " by an unknown user\n"));
   CHECK(time.monitor() == exit_with(0));
+}
+
+TEST_CASE("runs and monitors of the previous release honor the pauses of several users") {
+  SKIP_UNLESS(has_previous_release());
+  RedisServer server;
+  VirtualTime time(server);
+  const auto old = [&time](const Args& args) {
+    return time.launch(args, program_of(Version::previous)).run();
+  };
+  const auto control = [&time](const char* user, const Args& args) {
+    CHECK_EXIT(time.launch(args).env("SUDO_USER", user).run(), exit_with(0));
+  };
+  CHECK_EXIT(old(daily("job", "true")), exit_with(0));
+  control("alice", {"--pause", "inf", "job"});
+  control("bob", {"--pause", "30h", "job"});
+  control("alice", {"--resume", "job"});
+
+  time.advance_to(kDay + kHour);
+  CHECK_REFUSED(old(daily("job", "true")));
+  CHECK(contains(old({"--status", "job"}).out, phrase::kPausedBy + "bob on "));
+  CHECK_EXIT(old({"--history", "--overdue", "15m"}), exit_with(0));
+  time.advance_to(2 * kDay);
+  CHECK_EXIT(old(daily("job", "exit 3")), exit_with(3));
+}
+
+TEST_CASE("each pause of the previous release is ended by its user, with its argument") {
+  SKIP_UNLESS(has_previous_release());
+  RedisServer server;
+  const VirtualTime time(server);
+  const auto control = [&time](Version version, const char* user, const Args& args) {
+    CHECK_EXIT(time.launch(args, program_of(version)).env("SUDO_USER", user).run(), exit_with(0));
+  };
+  const std::vector<std::pair<const char*, const char*>> pauses{
+      {"alice", "job"}, {"bob", "*"}, {"alice", "j*"}, {"carol", "jo*"}};
+  control(Version::previous, "root", {"job", "true"});
+  for (const auto& [user, argument] : pauses)
+    control(Version::previous, user, {"--pause", "1h", argument});
+  // This leaves the line of an ended pause.
+  control(Version::previous, "carol", {"--resume", "jo*"});
+  CHECK(nlohmann::json::parse(time.run({"--json", "--status", "job"}).out).at("pauses").size() ==
+        3);
+
+  for (const std::size_t i : {2U, 1U, 0U}) {
+    CHECK_REFUSED(time.run({"job", "true"}));
+    control(Version::current, pauses[i].first, {"--resume", pauses[i].second});
+  }
+  CHECK_EXIT(time.run({"job", "true"}), exit_with(0));
 }
 
 TEST_CASE("runs of the previous release honor a pause by name and a freeze beside it") {

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "e2e/compatibility/previous_release.h"
+#include "e2e/repeated_break.h"
 #include "e2e/virtual_time.h"
 #include "support/gateway.h"
 #include "support/job_log.h"
@@ -209,6 +210,21 @@ TEST_CASE("a --break is reported whichever version holds the lock or breaks it")
     CHECK(contains(launch(second, quorum, {"--history", "job"}).run().out,
                    "stopped: lock " + phrase::kRemovedWithBreak + " by "));
   }
+}
+
+TEST_CASE("the previous release respects a broken lock, and its waiter starts when that is freed") {
+  SKIP_UNLESS(has_previous_release());
+  const Quorum quorum(1);
+  const TempDir dir;
+  Run holder = hold(Version::previous, quorum, {"--ttl", "1h"}, dir);
+  Run breaking = start_break(launch(Version::current, quorum, {"--break", "--yes", "job"}));
+  CHECK_REFUSED(job(Version::previous, quorum, {}, {}).run());
+  CHECK(!contains(launch(Version::previous, quorum, {"--history"}).run().out, "running"));
+
+  Run waiter = job(Version::previous, quorum, {"-w", "2m"}, {}).start();
+  touch(dir.file("go"));
+  CHECK_EXIT(breaking.wait(), exit_with(0));
+  CHECK_EXIT(waiter.wait(), exit_with(0));
 }
 
 TEST_CASE("the metrics have the same help texts as in the previous release") {

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "e2e/pid_namespace.h"
+#include "e2e/repeated_break.h"
 #include "support/lock_run.h"
 #include "support/process.h"
 #include "support/requirements.h"
@@ -117,7 +118,7 @@ TEST_CASE("PID 1 of a restarted container does not join the lease in its saved v
   REQUIRE(wait_until([&] { return containers.has_waiter() || restarted.ended(); }));
   CHECK_SAFETY(restarted.out().empty());
 
-  CHECK_EXIT(redlock(containers.server, {"--break", "--yes", "job"}).run(), exit_with(0));
+  CHECK_EXIT(break_twice(redlock(containers.server, {"--break", "--yes", "job"})), exit_with(0));
   CHECK_EXIT(restarted.wait(), exit_with(0));
   CHECK(!restarted.out().empty());
   CHECK(restarted.out() != old_token + "\n");

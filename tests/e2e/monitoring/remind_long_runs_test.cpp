@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "e2e/monitoring/cron_mails.h"
+#include "e2e/repeated_break.h"
 #include "support/test_size.h"
 
 namespace redlock::test::remind {
@@ -146,7 +147,10 @@ TEST_CASE("after a long success, a hang is reported once it has lasted twice as 
 
 /// Ends a hung run in one of the ways that the manual describes.
 void end_hang(MonitoredJob& job, Run& run, const std::string& way) {
-  if (way == "--break") CHECK_EXIT(job.time.run({"--break", "job", "--yes"}), exit_with(0));
+  if (way == "--break") {
+    const Launch command = job.time.launch({"--break", "job", "--yes"});
+    CHECK_EXIT(break_twice(command, job.time.offset_seconds()), exit_with(0));
+  }
   if (way == "--break" || way == "kill -9") {
     run.signal(SIGKILL);
     CHECK_EXIT(run.wait(), killed_by(SIGKILL));

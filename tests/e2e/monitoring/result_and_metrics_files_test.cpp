@@ -47,7 +47,8 @@ TEST_CASE("a foreign key at release is logged despite -q and recorded as a lost 
   touch(dir.file("go"));
   const ProcessResult result = run.wait();
   CHECK_EXIT(result, exit_with(0));
-  CHECK(contains(result.err, "lost before COMMAND ended: another client holds the key"));
+  CHECK(contains(result.err,
+                 "lost before COMMAND ended: either --break was used, or another client holds"));
   CHECK(parsed(read_file(file))["lost"] == "foreign");
   CHECK(server.get(kJobKey) == "somebody");
 }

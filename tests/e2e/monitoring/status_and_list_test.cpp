@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "e2e/repeated_break.h"
 #include "support/cluster.h"
 #include "support/lock_run.h"
 #include "support/phrases.h"
@@ -172,13 +173,13 @@ TEST_CASE("--list scans all masters of a cluster") {
   REQUIRE(matches.size() == 1);
   CHECK_EXIT(in_cluster({"-n", matches[0]["name"], "true"}).run(), exit_with(75));
   CHECK_EXIT(in_cluster({"--status", "e"}).run(), exit_with(75));
-  CHECK_EXIT(in_cluster({"--break", "e", "--yes"}).run(), exit_with(0));
+  CHECK_EXIT(break_twice(in_cluster({"--break", "e", "--yes"})), exit_with(0));
   CHECK_EXIT(in_cluster({"--status", "e"}).run(), exit_with(0));
   const ProcessResult part = redlock({"-r", "redis://" + cluster.url().substr(16), "--list"}).run();
   CHECK(contains(part.err, "use redis+cluster://"));
 }
 
-TEST_CASE("--break deletes the lock on all servers, which stops the holder and starts a waiter") {
+TEST_CASE("--break shows the holder, stops it and starts a waiter") {
   for (const std::size_t servers : {std::size_t{1}, std::size_t{3}}) {
     Quorum quorum(servers);
     HeldLock holder(quorum, "job", {"--ttl", "3s"});
@@ -211,7 +212,7 @@ TEST_CASE("--break changes nothing without a quorum") {
 
 TEST_CASE("--break prompts on a terminal and does nothing without confirmation") {
   RedisServer server;
-  const HeldLock holder(server, "job");
+  server.set(kJobKey, "another program");
   const ProcessResult no_terminal = redlock(server, {"--break", "job"}).run();
   CHECK_EXIT(no_terminal, exit_with(64));
   CHECK(contains(no_terminal.err, "--yes"));
@@ -246,16 +247,6 @@ TEST_CASE("invalid arguments or combinations of inspection options are usage err
                                  StringList{"--yes", "--list"}}) {
     CHECK_EXIT(redlock(args).run(), exit_with(64));
   }
-}
-
-TEST_CASE("the history shows a break that the holder has not noticed") {
-  const RedisServer server;
-  CHECK_EXIT(redlock(server, {"--ttl", "5m", "job", binary(), "-r", server.url(), "--break",
-                              "--yes", "job"})
-                 .run(),
-             exit_with(0));
-  CHECK(contains(redlock(server, {"--history", "job"}).run().out,
-                 "ok, after the lock was " + phrase::kRemovedWithBreak + " by "));
 }
 
 }  // namespace

@@ -306,10 +306,12 @@ TEST_CASE("-q prints a --resume that may have left a pause, but not a routine pa
 TEST_CASE("-q prints a --break that cannot be recorded") {
   RedisServer server;
   const TempDir dir;
-  Run run = probe_job(server, {}, {"touch", dir.file("in"), "await", dir.file("never")}).start();
+  Run run =
+      probe_job(server, {"--ttl", "3s"}, {"touch", dir.file("in"), "await", dir.file("never")})
+          .start();
   REQUIRE(wait_until([&] { return exists(dir.file("in")); }));
-  // Deleting the key needs no SET.
-  server.command({"ACL", "SETUSER", "default", "-set"});
+  server.del(kJobHistory);
+  server.command({"LPUSH", kJobHistory, "not a history"});
   const ProcessResult result = redlock(server, {"-q", "--break", "--yes", "job"}).run();
   CHECK_EXIT(result, exit_with(0));
   CHECK(contains(result.err, "cannot record the break"));

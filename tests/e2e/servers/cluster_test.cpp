@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "e2e/repeated_break.h"
 #include "support/cluster.h"
 #include "support/job_log.h"
 #include "support/lock_run.h"
@@ -271,7 +272,7 @@ void check_inspection_at_stage(Cluster& cluster, unsigned stage) {
   const std::string jobs = output_at(url, {"--history"}, 0);
   CHECK_MESSAGE(contains(jobs, "\n" + name + "  running  "), jobs);
   CHECK(std::ranges::count(jobs, '\n') == 2);
-  output_at(url, {"--break", name, "--yes"}, 0);
+  CHECK_EXIT(break_twice(run_at(url, {"--break", name, "--yes"})), exit_with(0));
   CHECK(output_at(url, {"--status", name}, 0).starts_with(name + ": free\n"));
   CHECK(output_at(url, {"--list", "--json"}, 0) == "[]\n");
   for (RedisServer* node : {&source, &target}) {

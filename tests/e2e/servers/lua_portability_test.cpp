@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "e2e/once_job.h"
+#include "e2e/repeated_break.h"
 #include "store/lease_scripts.h"
 #include "support/script_host.h"
 #include "support/test_size.h"
@@ -192,7 +193,7 @@ void use_pause_and_break(Fleet& fleet) {
   fleet.wait_for_waiter();
   fleet.run({"--resume", "job"});
   waiter.run_until([&] { return !job.starts().empty(); });
-  fleet.run({"--break", "--yes", "job"});
+  CHECK_EXIT(break_twice(redlock(fleet.options).args({"--break", "--yes", "job"})), exit_with(0));
   CHECK(fleet.outcomes("job").at(0) == "broken");
 }
 

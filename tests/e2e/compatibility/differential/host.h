@@ -140,6 +140,7 @@ class Host {
     std::filesystem::remove(directory_.file("ran"));
     run_.emplace(launch(step, version_).start());
     normalizer_.pids.push_back(std::to_string(run_->pid()));
+    if (step.has("--break")) end_broken_leases();
   }
 
   /// Ends the holder, if there is one, when the step has joined the wait queue or has ended.
@@ -184,6 +185,18 @@ class Host {
   }
 
  private:
+  /// No holder of a scenario renews its lease, so --break would wait for its end in vain.
+  void end_broken_leases() {
+    const std::string script = R"(
+      for _, key in ipairs(redis.call('KEYS', '*')) do
+        if tostring(redis.pcall('GET', key)):find('^break ') then redis.call('DEL', key) end
+      end)";
+    REQUIRE(wait_until([&] {
+      quorum_.each(0, 3, [&script](RedisServer& server) { server.command({"EVAL", script, "0"}); });
+      return run_->ended();
+    }));
+  }
+
   /// The findings of --check depend on latencies and uptimes. Only the names of members remain.
   static void remove_findings(Observation& seen) {
     seen.output.clear();

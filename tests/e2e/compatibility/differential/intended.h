@@ -89,6 +89,41 @@ inline std::vector<Intended> intended_differences() {
        {.jobs = {{"job", Past::failed, 3}},
         .steps = {{{{"--schedule", daily_schedule()}}, "job", {"./job"}},
                   {{{"--history"}}, "job"}}}},
+      {"--resume does not end the pause of another user",
+       [](Comparison& c) {
+         if (c.step.has("--resume") && c.reports("another user's pause remains"))
+           c.allow_anything();
+       },
+       {.jobs = {{"job", Past::paused}}, .steps = {{{{"--resume"}}, "job"}}}},
+      {"--forget keeps the pauses",
+       [](Comparison& c) {
+         if (c.step.has("--forget") && c.reports("--forget does not end the pause"))
+           c.allow_anything();
+       },
+       {.jobs = {{"job", Past::paused}}, .steps = {{{{"--forget"}, {"--yes"}}, "job"}}}},
+      {"a pause does not replace that of another user",
+       [](Comparison& c) {
+         const auto is_paused = [](const Job& job) {
+           return job.past == Past::paused || job.past == Past::paused_by_glob;
+         };
+         if (!c.step.has("--pause") || c.now.status != c.old.status) return;
+         if (std::ranges::any_of(c.scenario.jobs, is_paused)) c.allow_anything();
+       },
+       {.jobs = {{"job", Past::paused}}, .steps = {{{{"--pause", "1h"}}, "job"}}}},
+      {"the status of a job has the pattern of a pause",
+       [](Comparison& c) {
+         std::erase_if(c.now.output, [](const std::string& line) {
+           return line.contains(" set with '") && !line.contains(':');
+         });
+       },
+       {.jobs = {{"job", Past::paused_by_glob}}, .steps = {{{{"--status"}}, "job"}}}},
+      {"--status and --history show an acknowledgment",
+       [](Comparison& c) {
+         std::erase_if(c.now.output,
+                       [](const std::string& line) { return line.contains("acknowledged at "); });
+       },
+       {.jobs = {{"job", Past::scheduled_failed, 3}},
+        .steps = {{{{"--acknowledge"}}, "job"}, {{{"--status"}}, "job"}}}},
       {"a scheduled run that starts late waits for its servers",
        [](Comparison& c) {
          if (c.step.is_run() && c.step.has_value("--schedule", {daily_schedule()}))

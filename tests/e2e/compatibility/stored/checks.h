@@ -22,6 +22,7 @@ namespace redlock::test::stored {
 
 using Json = nlohmann::json;
 
+inline const Args kBreak{"--break"};
 inline const Args kMonitor{"-q", "--history", "--overdue", "15m"};
 /// The scheduled times one and three days after VirtualTime::kStart.
 constexpr const char* kSecondTime = "2030-01-08T02:30:00Z";
@@ -54,7 +55,11 @@ inline void check_blocked_until(const Site& site, const Args& remedy) {
   CHECK(values_of(site.json({"--list"}), "name") == Args{"job"});
   CHECK_REFUSED(site.launch({"job", "true"}).run());
 
-  site.run(remedy);
+  if (remedy == kBreak) {
+    site.break_lock();
+  } else {
+    site.run(remedy);
+  }
   CHECK(site.json({"--list"}).empty());
   CHECK(starts(site, {}));
 }
@@ -86,7 +91,7 @@ inline void check_held_by(const Site& site, const std::string& host) {
   CHECK(values_of(history_of(site).at("runs"), "host") == Args{host});
   CHECK(outcomes_of(site) == Args{"running"});
 
-  check_blocked_until(site, {"--break", "--yes", "job"});
+  check_blocked_until(site, kBreak);
 }
 
 inline void check_one_of_two_slots_held(Site& site, int /*format*/) {
@@ -97,7 +102,7 @@ inline void check_one_of_two_slots_held(Site& site, int /*format*/) {
 
   site.hold({"--slots", "2"});
   CHECK_REFUSED(site.launch({"--slots", "2", "job", "true"}).run());
-  site.run({"--slots", "2", "--break", "--yes", "job"});
+  site.break_lock({"--slots", "2"});
 }
 
 /// The occurrence that `options` select stays done, until it is forgotten.
@@ -211,7 +216,7 @@ inline const std::map<std::string, void (*)(Site&, int format)> kChecks{
      [](Site& s, int) {
        CHECK(s.json({"--status", "job"}, 75).at("holder").at("over") == true);
        s.time.advance_to(kHour);
-       check_blocked_until(s, {"--break", "--yes", "job"});
+       check_blocked_until(s, kBreak);
      }},
     {"held", [](Site& s, int) { check_held_by(s, "web2"); }},
     {"awaited",
@@ -219,12 +224,18 @@ inline const std::map<std::string, void (*)(Site&, int format)> kChecks{
        CHECK(s.json({"--status", "job"}, 75).at("waiting") == 1);
        Run& waiter = s.start(s.launch({"-w", "inf", "job", "true"}));
        waiter.run_until([&s] { return s.json({"--status", "job"}, 75).at("waiting") == 2; });
-       s.run({"--break", "--yes", "job"});
+       s.break_lock();
        CHECK_EXIT(waiter.wait(), exit_with(0));
+     }},
+    {"held_by_break",
+     [](Site& s, int) {
+       CHECK(s.json({"--status", "job"}, 75).at("break").at("note") == "hung");
+       CHECK(outcomes_of(s) == Args{"broken"});
+       check_blocked_until(s, kBreak);
      }},
     {"slot_held", check_one_of_two_slots_held},
     {"cluster_slot_held", check_one_of_two_slots_held},
-    {"foreign_key", [](Site& s, int) { check_blocked_until(s, {"--break", "--yes", "job"}); }},
+    {"foreign_key", [](Site& s, int) { check_blocked_until(s, kBreak); }},
     {"empty_host_name", [](Site& s, int) { check_held_by(s, "unknown"); }},
 
     // Histories
@@ -345,6 +356,16 @@ inline const std::map<std::string, void (*)(Site&, int format)> kChecks{
        CHECK(s.json({"--status", "job"}, 75).at("state") == "paused");
        check_blocked_until(s, {"--resume", "*"});
      }},
+    {"paused_by_two_users",
+     [](Site& s, int) {
+       const auto users = [&s] {
+         return values_of(s.json({"--status", "job"}, 75).at("pauses"), "user");
+       };
+       CHECK(users() == Args{"operator", "colleague", "operator", "colleague"});
+       s.run({"--resume", "job"});
+       CHECK(users() == Args{"colleague", "colleague"});
+       check_blocked_until(s, {"--resume", "--yes", "job"});
+     }},
     {"scheduled_paused", check_pause_excuses_its_times},
     {"pause_expired", check_past_pause},
     {"pause_ended", check_past_pause},
@@ -356,6 +377,13 @@ inline const std::map<std::string, void (*)(Site&, int format)> kChecks{
        s.run(scheduled(s, "false"), 1);
        s.time.advance_to(kDay + kHour);
        s.run(kMonitor, 1);
+     }},
+    {"acknowledged_with_note",
+     [](Site& s, int) {
+       const Json acknowledgment = history_of(s).at("acknowledgment");
+       CHECK(acknowledgment.at("user") == "operator");
+       CHECK(acknowledgment.at("note") == "ticket 4711");
+       s.run(kMonitor);
      }},
 };
 

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "e2e/compatibility/stored/snapshot.h"
+#include "e2e/repeated_break.h"
 #include "e2e/virtual_time.h"
 #include "support/temp_dir.h"
 
@@ -53,6 +54,12 @@ class Site {
     const ProcessResult result = run(args, status);
     CHECK(result.err == "");
     return nlohmann::json::parse(result.out);
+  }
+
+  /// Frees the lock of "job" with --break, although its holder does not stop.
+  void break_lock(const Args& options = {}) const {
+    const Launch command = launch(options).args({"--break", "--yes", "job"});
+    CHECK_EXIT(break_twice(command, time.offset_seconds()), exit_with(0));
   }
 
   /// Starts a run that lasts as long as this object, unless the caller ends it.

@@ -73,6 +73,11 @@ inline const std::map<std::string, void (*)(Site&)> kStates{
          return s.server.exists("{lock:job}:waiters");
        });
      }},
+    {"held_by_break",
+     [](Site& s) {
+       s.hold({});
+       start_break(s.launch({"--break", "--yes", "--note", "hung", "job"}));
+     }},
     {"slot_held", [](Site& s) { s.hold({"--slots", "2"}); }},
     {"cluster_slot_held", [](Site& s) { s.hold({"--slots", "2"}); }},
     {"foreign_key", [](Site& s) { s.server.set(kJobKey, "another program"); }},
@@ -94,7 +99,7 @@ inline const std::map<std::string, void (*)(Site&)> kStates{
     {"broken",
      [](Site& s) {
        s.hold({});
-       s.run({"--break", "--yes", "job"});
+       s.break_lock();
      }},
     {"trimmed_failure",
      [](Site& s) {
@@ -150,6 +155,14 @@ inline const std::map<std::string, void (*)(Site&)> kStates{
        s.run({"job", "true"});
        s.run({"--pause", "5h", "*"});
      }},
+    {"paused_by_two_users",
+     [](Site& s) {
+       s.run({"job", "true"});
+       for (const Args& pause : {Args{"--pause", "2h", "job"}, Args{"--pause", "5h", "*"}}) {
+         CHECK_EXIT(s.launch(pause).env("SUDO_USER", "colleague").run(), exit_with(0));
+         s.run(pause);
+       }
+     }},
     {"scheduled_paused", [](Site& s) { pause_after_success(s, "2d"); }},
     {"pause_expired",
      [](Site& s) {
@@ -169,6 +182,12 @@ inline const std::map<std::string, void (*)(Site&)> kStates{
        s.time.advance_to(kHour);
        s.run({"--acknowledge", "job"});
        s.time.advance_to(2 * kHour);
+     }},
+    {"acknowledged_with_note",
+     [](Site& s) {
+       s.run(scheduled(s, "false"), 1);
+       s.time.advance_to(kHour);
+       s.run({"--acknowledge", "--note", "ticket 4711", "job"});
      }},
 };
 

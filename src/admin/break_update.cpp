@@ -1,0 +1,78 @@
+// Sends the requests with which --break takes over or deletes the keys of a lock.
+#include "admin/break.h"
+#include "os/identity.h"
+#include "store/keys.h"
+#include "store/scripts.h"
+
+namespace redlock::admin {
+
+BreakUpdate::BreakUpdate(const job::Job& job, const BreakTargets& targets,
+                         const std::optional<store::Holder>& by, std::size_t index)
+    : Pipeline(Routing::sticky) {
+  // Counts a server whose lock could not be read as failed, because it keeps its key.
+  for (const job::Problem& problem : job.lock_problems) {
+    if (problem.server_index == index) failure = problem.failure;
+  }
+
+  for (const auto& [slot, target] : targets) {
+    const job::Lock& lock = lock_of_slot(job, slot);
+    const std::optional<store::LockStatus>& status = lock.servers[index].status;
+    if (!lock.holder || !status || (!status->exists && status->pause)) continue;
+
+    // Also sends the script to a server without the key, which may have got it in the meantime.
+    const std::string& token = status->exists ? status->holder : lock.holder->holder;
+    const bool is_covered = target.covers(token);
+    if (by && is_covered) {
+      take_over(lock, token, *by);
+    } else if (by || is_covered) {
+      remove(job, lock, token);
+    }
+  }
+}
+
+void BreakUpdate::take_over(const job::Lock& lock, const std::string& token,
+                            const store::Holder& by) {
+  // Keeps the token of an earlier --break, whose time decides when a repetition frees the lock.
+  if (store::parse_break(token)) return;
+
+  send(store::take_over_command(lock.key, token, {store::active_run(token).value(), by}),
+       [this, &lock, &token](const redis::Reply& reply) { on_reply(reply, lock, token); });
+}
+
+void BreakUpdate::remove(const job::Job& job, const job::Lock& lock, const std::string& token) {
+  const auto slot = lock.slot > 0 ? std::optional<std::size_t>(lock.slot - 1) : std::nullopt;
+  send(store::break_command(lock.key, job.key, token, slot),
+       [this, &lock, &token](const redis::Reply& reply) {
+         if (!redis::needs_fewer_keys(reply) && !redis::rejects_script_or_keys(reply.text))
+           return on_reply(reply, lock, token);
+         // Deletes the key without a notification. The waiters find out by polling.
+         send(store::delete_command(lock.key, token),
+              [this, &lock, &token](const redis::Reply& next) { on_reply(next, lock, token); });
+       });
+}
+
+void BreakUpdate::on_reply(const redis::Reply& reply, const job::Lock& lock,
+                           const std::string& token) {
+  using store::scripts::Code;
+  const std::optional<Code> code = store::scripts::code_of(reply);
+  if (!code) failure = redis::classify_unexpected(reply);
+  if (code && code != Code::ok && code != Code::not_found) changed.insert(lock.slot);
+
+  const std::optional<store::Holder> holder = store::parse_holder(token);
+  if (code != Code::ok || !holder || holder->finished) return;
+  // Records the break in the histories of both NAME#N and NAME: the key may be a job or a slot.
+  record_break(lock.key, token);
+  if (const auto slot = store::split_slot(lock.key)) record_break(slot->first, token);
+}
+
+void BreakUpdate::record_break(const LockKey& key, const std::string& token) {
+  const std::string by = os::user_name() + "@" + os::host_name();
+  for (const redis::Command& command : store::record_break_commands(key, token, by)) {
+    send(command, [this](const redis::Reply& reply) {
+      if (reply.kind != redis::Reply::Kind::error || redis::is_key_denied(reply.text)) return;
+      history_error = redis::server_error_text(reply.text);
+    });
+  }
+}
+
+}  // namespace redlock::admin
