@@ -230,7 +230,7 @@ TEST_CASE("guide: stopping and acknowledging a job ends neither a freeze nor ano
   const FreezeSteps freeze;
   const std::string monitor = "redlock-run -q --overdue 15m --history ";
   hosts.runner.run("web1", "redlock-run --schedule '30 2 7 * *' monthly false", 1);
-  hosts.runner.start("web2", "redlock-run --ttl 1h --schedule '30 2 * * *' nightly sleep 600");
+  hosts.runner.start("web2", "redlock-run --ttl 6s --schedule '30 2 * * *' nightly sleep 600");
   hosts.time.advance_to(VirtualTime::kHour);
   hosts.runner.run("web1", freeze.pause);
 
@@ -281,6 +281,20 @@ TEST_CASE("guide: a freeze does not block the deployment's own migration") {
   run_procedure(sandbox, freeze.resume + "redlock-run nightly true");
 }
 
+TEST_CASE("guide: a freeze from a script leaves the pause of a colleague's restore in force") {
+  SKIP_UNLESS(is_privileged());
+  TranscriptHosts hosts;
+  const FreezeSteps freeze;
+  hosts.runner.run("web1", "redlock-run nightly true && redlock-run migrate -- true");
+  hosts.runner.run("web2", "SUDO_USER=carol redlock-run --pause inf migrate");
+
+  hosts.runner.run("web1", "set -e\n" + freeze.pause);
+  hosts.runner.run("web1", "redlock-run migrate -- true", 75);
+  hosts.runner.run("web1", freeze.resume);
+  hosts.runner.run("web1", "redlock-run migrate -- true", 75);
+  hosts.runner.run("web1", "redlock-run nightly true");
+}
+
 TEST_CASE("guide: a shell under the lock keeps pipelines out, and can deploy during a freeze") {
   SKIP_UNLESS(is_privileged());
   const Sandbox sandbox(kGroupMember);
@@ -294,15 +308,22 @@ TEST_CASE("guide: a shell under the lock keeps pipelines out, and can deploy dur
   CHECK_SAFETY(sandbox.ran() == "deploy-production: deploy.sh [fix]\n");
 }
 
-TEST_CASE("guide: a hung job is stopped from another host, and no run starts in the meantime") {
+TEST_CASE("guide: a hung job is stopped from another host, and restarts only without a pause") {
   SKIP_UNLESS(is_privileged());
   Sandbox sandbox(kGroupMember);
   const std::string status =
       value_in(transcript(kGuidePage, "Stop a hung job", "--status nightly"), "$ ");
   Run hung = start_nightly(sandbox, "--ttl 6s");
   CHECK(contains(sandbox.shell(status).run().out, "pid " + std::to_string(hung.pid())));
+
+  int status_of_next_run = 0;
+  SUBCASE("without a pause") {}
+  SUBCASE("with a pause") {
+    run_procedure(sandbox, code_span(kGuidePage, "Stop a hung job", "--pause inf"));
+    status_of_next_run = 75;
+  }
   run_procedure(sandbox, guide("Stop a hung job", "--break nightly"));
-  CHECK_EXIT(sandbox.shell("redlock-run nightly true").run(), exit_with(75));
+  CHECK_EXIT(sandbox.shell("redlock-run nightly true").run(), exit_with(status_of_next_run));
   CHECK_EXIT(hung.wait(), exit_with(122));
 }
 

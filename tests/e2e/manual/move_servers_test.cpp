@@ -60,7 +60,7 @@ class ServerMove {
   /// Steps 1 and 2, during which a job is running.
   void prepare_and_pause() {
     run("web1", "redlock-run --once-per 1h cooldown true");
-    run("web1", "redlock-run cleanup true; redlock-run --pause inf cleanup");
+    run("web1", "redlock-run cleanup true; SUDO_USER=alice redlock-run --pause inf cleanup");
     run("web1", job("--once-for 4.2", "migrate"));
     run("web1", job(kNightly, "nightly"));
     start_jobs({"web1", "web2", "web3"}, false);

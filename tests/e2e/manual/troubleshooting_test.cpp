@@ -181,9 +181,10 @@ TEST_CASE("the page explains the messages about a job that was not started or wa
       {"redlock-run -q --history misspelled --overdue 1h", "no runs recorded"},
       {"redlock-run -q --max-run 0.1 f sleep 600", "(--max-run): stopping it"},
       {"exec redlock-run -q g -c 'kill -KILL $$'", "COMMAND was terminated by"},
-      {"redlock-run -q --ttl 3s h -c 'redlock-run --yes --break h > /dev/null; sleep 600'",
+      {"redlock-run -q --ttl 3s h -c 'redlock-run -q --yes --break h > /dev/null; sleep 600'",
        "lease lost"},
-      {"redlock-run -q --ttl 1h j -c 'redlock-run --yes --break j > /dev/null'",
+      {"redlock-run -q --ttl 1h j -c 'redlock-run -q --yes --break j > /dev/null & "
+       "until redlock-run --list j | grep -q broken; do sleep 0.1; done; kill $!'",
        "the lock was lost before COMMAND ended"},
       {"redlock-run --leftover kill i -c 'sleep 600 &'", "processes that it started still run"},
   });

@@ -96,6 +96,16 @@ void check_token(const Example& example) {
         example.without_newline());
 }
 
+void check_break(const Example& example) {
+  CHECK(example.key == job_key().get());
+  const std::optional<Break> broken = parse_break(example.without_newline());
+  REQUIRE(broken);
+  CHECK(broken->run == "a43883113496fc6a362fdd75d5ab699d");
+  CHECK(broken->origin.user == "bob");
+  CHECK(format_break(*broken) == example.without_newline());
+  CHECK_FALSE(parse_holder(example.without_newline()));
+}
+
 void check_counter(const Example& example) {
   CHECK(example.key == fence_key(job_key()));
   CHECK(status_of("", example.without_newline()).fence == 1798331868674);
@@ -152,8 +162,13 @@ void check_marks(const Marks& marks) {
   CHECK(marks.pauses->periods[0].end == from_unix(1798360673));
   CHECK(marks.paused.value().time == from_unix(1798331873));
   CHECK(marks.paused.value().details.schedule == "30 1 * * *");
-  CHECK(marks.acknowledged ==
-        Acknowledgment{.failures = from_unix(1798331871), .misses = from_unix(1798331872)});
+  CHECK(marks.acknowledged == Acknowledgment{.failures = from_unix(1798331871),
+                                             .misses = from_unix(1798331872),
+                                             .origin = Holder{.host = "web-03",
+                                                              .pid = 32360,
+                                                              .since = from_unix(1798331872),
+                                                              .user = "alice",
+                                                              .note = "ticket 4711"}});
   CHECK(marks.schedule.value().first_time == from_unix(1798331868));
   CHECK(marks.schedule.value().details.schedule == "30 1 * * 0");
 }
@@ -212,7 +227,7 @@ void check_pause_by_name(const Example& example) {
   CHECK(status.pause->origin.note == "upgrade");
 }
 
-/// Only set_pause.lua splits the further lines. It returns the PAUSE of one of them.
+/// Only the scripts split the further lines. They return the PAUSE of each.
 void check_pause_by_glob(const Example& example) {
   CHECK(example.key == pause_key(job_key()));
   const LockStatus status = status_of(example.without_newline());
@@ -241,7 +256,8 @@ TEST_CASE("each example has the documented key and meaning") {
     CAPTURE(example.key);
     check_example(example);
   };
-  check("Lock, fencing counter and wait queue", "lock:backup\n", check_token);
+  check("Lock, fencing counter and wait queue", "restore test", check_token);
+  check("Lock, fencing counter and wait queue", "\nbreak ", check_break);
   check("Lock, fencing counter and wait queue", "}:fence\n", check_counter);
   check("Lock, fencing counter and wait queue", "}:waiters\n", check_queue);
   check("History", "}:history{", check_history);
