@@ -67,8 +67,10 @@ std::vector<PauseResult> update_pauses(const config::Config& config, client::Bat
 bool has_taken_effect(const PauseChange& change, const PauseResult& result);
 /// Whether a --resume has ended nothing, and a job stays paused by one of its `remaining` pauses.
 bool is_resume_refused(const std::vector<PauseResult>& results);
-/// The result for one job, as printable text and as a JSON object.
-std::string pause_result_text(const PauseChange& change, const PauseResult& result);
+/// Prints the result for one job as text.
+void print_pause_result(const PauseChange& change, const PauseTarget& target,
+                        const PauseResult& result);
+/// The same as a JSON object.
 std::string pause_result_json(const PauseChange& change, const PauseTarget& target,
                               const PauseResult& result);
 

@@ -176,6 +176,11 @@ bool LeaseLogger::holds_lease() const {
 }
 
 std::string LeaseLogger::loss_text(core::Loss why, const std::string& reasons) const {
+  for (std::size_t i = 0; i < servers_.size(); ++i) {
+    if (why == core::Loss::foreign && run_.lease().report(ServerIndex(i)).holder.is_broken)
+      return "--break has taken the lock";
+  }
+
   if (why != core::Loss::expired)
     return lost_key_text(why, key_) + (reasons.empty() ? "" : " (" + reasons + ")");
   if (suspended_) return "it expired while COMMAND was suspended";

@@ -76,6 +76,20 @@ TEST_CASE("two users with the same argument have separate pauses, each with its 
   }
 }
 
+TEST_CASE("--pause confirms its own pause even if another user's lasts longer") {
+  Fleet fleet(1);
+  fleet.cron("job");
+  control(fleet, {"--pause", "inf", "*"}, kAlice);
+  for (const char* const argument : {"*", "job"}) {
+    const Lines lines =
+        lines_of(fleet.time.launch({"--pause", "1h", argument}).env("SUDO_USER", "bob").run().out);
+    REQUIRE(lines.size() == 2);
+    CHECK(lines[0].starts_with("job: " + phrase::kPausedBy + "bob on "));
+    CHECK(lines[1].starts_with("job: the pause set with '*' remains: " + phrase::kPausedBy +
+                               "alice"));
+  }
+}
+
 TEST_CASE("after a freeze has expired, its --resume ends no pause of another pattern") {
   Fleet fleet = single_or_degraded();
   for (const char* const name : {"db-a", "db-b", "web"}) fleet.cron(name);

@@ -8,6 +8,7 @@
 
 #include "e2e/manual/database_servers.h"
 #include "e2e/recipes_zone.h"
+#include "e2e/repeated_break.h"
 #include "support/document.h"
 #include "support/lock_run.h"
 
@@ -82,7 +83,7 @@ class Hosts {
   }
 
   void break_lock() const {
-    CHECK_EXIT(redlock(lock_server_, {"--break", "--yes", "backup"}).run(), exit_with(0));
+    CHECK_EXIT(break_twice(redlock(lock_server_, {"--break", "--yes", "backup"})), exit_with(0));
   }
 
   void lose_lock_data() {

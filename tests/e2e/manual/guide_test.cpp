@@ -288,9 +288,9 @@ TEST_CASE("guide: a freeze from a script leaves the pause of a colleague's resto
   hosts.runner.run("web1", "redlock-run nightly true && redlock-run migrate -- true");
   hosts.runner.run("web2", "SUDO_USER=carol redlock-run --pause inf migrate");
 
-  hosts.runner.run("web1", "set -e\n" + freeze.pause);
-  hosts.runner.run("web1", "redlock-run migrate -- true", 75);
-  hosts.runner.run("web1", freeze.resume);
+  const std::string trap = code_span(kGuidePage, "Freeze for a deployment", "trap ");
+  hosts.runner.run("web1", "set -e\n" + trap + "\n" + freeze.pause + "redlock-run migrate -- true",
+                   75);
   hosts.runner.run("web1", "redlock-run migrate -- true", 75);
   hosts.runner.run("web1", "redlock-run nightly true");
 }
@@ -424,6 +424,8 @@ TEST_CASE("guide: a renamed job runs only under its new name, and the old one is
   CHECK_EXIT(sandbox.shell("redlock-run nightly true").run(), exit_with(75));
   run_procedure(sandbox, "redlock-run --schedule @daily renamed true");
   run_procedure(sandbox, guide("Retire a job", "--forget nightly"));
+  CHECK_REFUSED(sandbox.shell("redlock-run nightly true").run());
+  run_procedure(sandbox, code_span(kGuidePage, "Retire a job", "--resume"));
   const std::string jobs = run_procedure(sandbox, "redlock-run --history --overdue 15m");
   CHECK(contains(jobs, "renamed"));
   CHECK(!contains(jobs, "nightly"));

@@ -268,7 +268,8 @@ TEST_CASE("monitoring: --pause does not clear JobWithoutSuccess, and --forget re
              exit_with(0));
   host.export_metrics();
   host.check_alerts({kDumpAlert});
-  CHECK_EXIT(host.shell("redlock-run --forget dump --yes").run(), exit_with(0));
+  CHECK_EXIT(host.shell("redlock-run --forget dump --yes && redlock-run --resume dump").run(),
+             exit_with(0));
   const std::string metrics = host.export_metrics();
   CHECK(!contains(metrics, "dump"));
   CHECK(!contains(metrics, "success_timestamp_seconds{name="));

@@ -151,6 +151,7 @@ std::vector<Problem> make_problems(const std::string& dead_server) {
       {Reporter::check, "export: " + phrase::kOverdueBy, {kBroken.begin + kTolerance, kBroken.end}},
       {Reporter::runs, phrase::kHasFailed + "3, and another run may retry it", kFlaky},
       {Reporter::runs, phrase::kHasFailed + "3, and no attempt is left", kBroken},
+      {Reporter::runs, "the job is not due again until", {at(9, 14, 5), at(9, 14, 6)}},
       {Reporter::check, dead_server, kOutage},
   };
   for (const Overrun& overrun : kOverruns) {

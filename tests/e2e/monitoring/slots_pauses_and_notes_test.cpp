@@ -88,6 +88,7 @@ void check_views(const Client& client) {
   check_pause_without_runs(client);
   client.run({"--slots", "9", "--min-hold", "1h", "retired", "true"});
   for (const char* name : {"good", "idle", "retired"}) client.run({"--forget", "--yes", name});
+  for (const char* name : {"good", "idle"}) client.run({"--resume", name});
   CHECK(client.names({"--history"}).empty());
   CHECK(client.names({"--list"}).empty());
 

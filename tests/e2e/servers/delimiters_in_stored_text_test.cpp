@@ -56,7 +56,7 @@ TEST_CASE("a pause keeps its host, user and note apart, even at their greatest l
     time.launch({"--note", note, "--pause", "1h", name}).env("SUDO_USER", user).run();
     CHECK(contains(time.run({"job", "true"}).err, "paused"));
     const Json status = Json::parse(time.run({"--json", "--status", "job"}).out);
-    CHECK_EXIT(time.run({"--resume", "job"}), exit_with(0));
+    CHECK_EXIT(time.launch({"--resume", "job"}).env("SUDO_USER", user).run(), exit_with(0));
     REQUIRE(status.contains("pause"));
     return status["pause"];
   };
