@@ -113,7 +113,7 @@ int break_if_confirmed(const config::Config& config, client::BatchClient& client
 
   BreakTargets targets;
   for (const job::Lock& lock : job.locks) {
-    if (lock.holder) targets.emplace(lock.slot, lock);
+    if (lock.holder) targets.try_emplace(lock.slot, lock, own_origin(config));
   }
 
   const int code = confirm(config, "break the lock", question_for(job, targets), log);
@@ -128,10 +128,11 @@ int break_lock(const config::Config& config, client::BatchClient& client, Log& l
     return job::report_problems(job.lock_problems, job.server_count(), /*succeeded=*/false, log);
 
   if (!config.output.json) inspect::print(inspect::status_text(job));
+  // Describes the job now, because the end of a pause is computed from the present time.
+  JsonObject json = inspect::status_json(job);
+
   const bool exists = std::ranges::any_of(job.locks, has_holder);
   int code = 0;
-  if (exists) code = break_if_confirmed(config, client, job, log);
-
   const auto report_remaining = [&](const std::string& message) {
     log.write(exists ? LogLevel::warning : LogLevel::error, message);
     if (!exists) code = config::kExitHeld;
@@ -139,6 +140,8 @@ int break_lock(const config::Config& config, client::BatchClient& client, Log& l
 
   if (job.pause)
     report_remaining("--break does not end the pause: " + render::pause_text(*job.pause));
+  if (exists) code = break_if_confirmed(config, client, job, log);
+
   // Read the job again, now with its occurrences: they may be the only sign that it has ever run.
   if (!job.pause && !has_ever_run(job)) report_unknown_name(job::read_job(config, client), log);
   // Breaking a lock can stop a job, so it never extends to slots that the user has not specified.
@@ -147,8 +150,7 @@ int break_lock(const config::Config& config, client::BatchClient& client, Log& l
         "the slots were not broken; repeat --break with 'NAME#N' for one, or add --slots N for "
         "all");
 
-  if (config.output.json)
-    inspect::print_json(inspect::status_json(job).flag("taken_away", exists && code == 0));
+  if (config.output.json) inspect::print_json(json.flag("taken_away", exists && code == 0));
   return code;
 }
 

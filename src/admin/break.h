@@ -32,8 +32,9 @@ inline constexpr Duration kStopTime = core::kDefaultTtl;
 
 /// What --break has to wait for before it frees one lock.
 struct BreakTarget {
-  /// Finds the runs that have a key of `lock`, or had one until an earlier --break.
-  explicit BreakTarget(const job::Lock& lock);
+  /// Finds the runs that have a key of `lock`, or had one until an earlier --break. `by` is the
+  /// origin of this --break.
+  BreakTarget(const job::Lock& lock, const store::Holder& by);
 
   /// Whether `token` is that of one of the `runs`, or of a --break that has replaced it.
   bool covers(const std::string& token) const;
@@ -46,7 +47,7 @@ struct BreakTarget {
   /// The run IDs. There is none for a cooldown or another program's key, and more than one only if
   /// the servers disagree.
   std::set<std::string> runs = {};
-  /// If an earlier --break has taken the lock from all `runs`: when, by the clock of its host.
+  /// If this repeats a --break that has taken the lock from all `runs`: when, by its clock.
   std::optional<WallTime> broken_at = {};
 };
 /// By BreakTarget::slot.

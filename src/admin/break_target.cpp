@@ -28,9 +28,17 @@ bool may_renew(const job::Lock& lock, const std::string& run) {
   return may_have_quorum(lock, [&run](const std::string& token) { return token.starts_with(run); });
 }
 
+/// Whether the --break of `by` repeats that of `first`. Another user, or the same script on another
+/// host at the same time, has not decided that the job has ended. Later the host may differ,
+/// because each container has its own name.
+bool is_repetition(const store::Holder& by, const store::Holder& first) {
+  return by.user == first.user &&
+         (by.host == first.host || first.since <= by.since - whole_seconds(kStopTime));
+}
+
 }  // namespace
 
-BreakTarget::BreakTarget(const job::Lock& lock) : slot(lock.slot) {
+BreakTarget::BreakTarget(const job::Lock& lock, const store::Holder& by) : slot(lock.slot) {
   for (const job::Lock::Server& server : lock.servers) {
     if (!server.has_key()) continue;
     const std::string& token = server.status->holder;
@@ -41,7 +49,7 @@ BreakTarget::BreakTarget(const job::Lock& lock) : slot(lock.slot) {
 
     // Takes the latest time, because only that --break may have reached enough servers.
     const std::optional<store::Break> broken = store::parse_break(token);
-    if (broken && may_have_lease(lock, *run))
+    if (broken && is_repetition(by, broken->origin) && may_have_lease(lock, *run))
       broken_at = std::max(broken_at.value_or(kEpoch), broken->origin.since);
   }
 

@@ -32,8 +32,9 @@ BreakUpdate::BreakUpdate(const job::Job& job, const BreakTargets& targets,
 
 void BreakUpdate::take_over(const job::Lock& lock, const std::string& token,
                             const store::Holder& by) {
-  // Keeps the token of an earlier --break, whose time decides when a repetition frees the lock.
-  if (store::parse_break(token)) return;
+  // Keeps the token of this user's first --break, whose time decides when a repetition is due.
+  const std::optional<store::Break> earlier = store::parse_break(token);
+  if (earlier && earlier->origin.user == by.user) return;
 
   send(store::take_over_command(lock.key, token, {store::active_run(token).value(), by}),
        [this, &lock, &token](const redis::Reply& reply) { on_reply(reply, lock, token); });

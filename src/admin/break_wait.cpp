@@ -61,8 +61,8 @@ int report_timeout(const job::Job& job, const BreakTargets& targets, Log& log) {
   for (const std::uint32_t slot : std::views::keys(targets)) {
     const job::Lock& lock = lock_of_slot(job, slot);
     log.error(fmt::format(
-        "the job may still be running, so {} stays until its lease ends in {}; repeat --break only "
-        "if you know that the job has ended",
+        "the job may still be running, so {} stays until its lease ends in {}; a holder notices "
+        "--break only at its next renewal; repeat --break only if you know that the job has ended",
         slot > 0 ? "the lock " + printable(lock.name) : "the lock",
         format_duration(lock.holder.value().remaining)));
   }

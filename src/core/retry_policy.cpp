@@ -172,13 +172,16 @@ NextStep RetryPolicy::decide(const LeaseContext& context, const AttemptReplies& 
   return RetryNow{};
 }
 
-/// Whether the holder seems to be dead, and this run could start COMMAND when its lease ends.
+/// Whether the holder is broken or seems to be dead, and this run could start COMMAND after it.
 bool RetryPolicy::outlasts_holder(const LeaseContext& context, const HolderEvidence& evidence,
                                   const Starts& starts) const {
   const LeaseConfig& config = context.config;
   const std::optional<LeaseEnd>& lease = evidence.unrenewed_lease();
-  if (!lease || lease->latest >= config.limits.expiry.end(began_at_)) return false;
-  if (context.now >= last_attempt_after(context, *lease)) return false;
+  if (!lease || context.now >= last_attempt_after(context, *lease)) return false;
+
+  // --break usually frees the lock long before the lease ends.
+  const bool is_broken = evidence.latest() && evidence.latest()->holder.is_broken;
+  if (!is_broken && lease->latest >= config.limits.expiry.end(began_at_)) return false;
 
   // A lease that now ends later has been renewed, so its holder merely has a shorter TTL.
   if (lease->earliest > first_expiry_ + config.timing.drift()) return false;

@@ -61,8 +61,8 @@ std::string holder_text(const std::string& token, const std::optional<store::Hol
     text = "held by another program (unknown format)";
   } else if (const std::optional<store::Break> broken = store::parse_break(token)) {
     note = note_suffix(broken->origin);
-    text = fmt::format("held since {} by the --break of {}, because the job may still be running",
-                       local_time(broken->origin.since), user_and_host(broken->origin));
+    text = fmt::format("held by the --break of {} since {}", user_and_host(broken->origin),
+                       local_time(broken->origin.since));
   } else if (holder) {
     note = note_suffix(*holder);
     if (holder->finished && !left.is_infinite()) {

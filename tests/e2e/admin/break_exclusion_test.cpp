@@ -232,6 +232,29 @@ TEST_CASE("a repeated --break frees the lock only 30s after the first, unless th
   CHECK(time.run(kBreak).out.ends_with("job: lock broken\n"));
 }
 
+TEST_CASE("the --break of another user, or of another host at the same time, is no repetition") {
+  team::Fleet fleet = team::single_or_degraded();
+  VirtualTime& time = fleet.time;
+  Run holder = time.launch({"--ttl", "1h", "job", "-c", "echo; exec sleep 600"}).start();
+  holder.run_until([&holder] { return !holder.out().empty(); });
+  const auto break_as = [&time](const char* user, const char* host) {
+    time.host = host;
+    return start_break(time.launch(kBreak).env("SUDO_USER", user));
+  };
+
+  break_as("alice", "web1");
+  const std::string token = fleet.quorum[0].get(kJobKey).value();
+  time.advance_to(std::stoll(token.substr(token.rfind(':') + 1)) - VirtualTime::kStart + 5);
+  CHECK(contains(break_as("alice", "web2").err(), "waiting up to 30s"));
+
+  time.advance_to(10 * team::kMinute);
+  CHECK(contains(break_as("bob", "web1").err(), "waiting up to 30s"));
+  CHECK_SAFETY(is_broken(fleet.quorum[0]));
+
+  time.advance_to(20 * team::kMinute);
+  CHECK_EXIT(break_as("bob", "container").wait(), exit_with(0));
+}
+
 TEST_CASE("a --break that has reached only a minority does not count as the first") {
   Quorum quorum(3);
   const OnceJob job(quorum.arguments());
@@ -290,7 +313,7 @@ TEST_CASE("a broken lock is shown as such, and not as a running job") {
   time.host = "db1";
   start_break(time.launch(kBreak).args({"--note", "hung"}).env("SUDO_USER", "bob"));
 
-  const std::string text = "by the --break of bob on db1, because the job may still be running";
+  const std::string text = "by the --break of bob on db1 since 2030-01-07 02:3";
   CHECK(contains(time.run({"--status", "job"}).out, text));
   CHECK(contains(time.run({"job", "true"}).err, text));
   CHECK(contains(time.run({"--list"}).out, "  db1     broken  "));
@@ -316,13 +339,28 @@ TEST_CASE("a scheduled run waits for a broken lock, unless it has -n") {
 
   CHECK_REFUSED(time.launch({"-n"}).args(line).args({"true"}).run());
   CHECK(contains(time.run({"--history", "job"}).out, "skipped: lock held by --break"));
-  Run next = time.launch(line).args({"echo ran"}).start();
+  // The lease outlasts this --max-delay.
+  Run next = time.launch({"--max-delay", "10m"}).args(line).args({"echo ran"}).start();
   next.run_until([&next] { return contains(next.err(), phrase::kWaitingFor + "the lock: "); });
   CHECK_SAFETY(next.out().empty());
 
   hung.signal(SIGTERM);
   CHECK_EXIT(breaking.wait(), exit_with(0));
   CHECK(next.wait().out == "ran\n");
+}
+
+TEST_CASE("a scheduled run reports its time as skipped if a broken lock outlasts --max-delay") {
+  RedisServer server;
+  VirtualTime time(server);
+  const OnceJob job(server);
+  const Run holder = job.hold(kUnaware);
+  start_break(redlock(server, kBreak));
+
+  time.advance_to(team::kMinute - 3);
+  const ProcessResult result =
+      time.run({"-q", "--schedule", team::kDaily, "--max-delay", "1m", "job", "true"});
+  CHECK_REFUSED(result);
+  CHECK_MESSAGE(contains(result.err, phrase::kWasSkipped), result.err);
 }
 
 }  // namespace
