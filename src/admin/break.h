@@ -9,7 +9,6 @@
 #pragma once
 
 #include <cstdint>
-#include <list>
 #include <map>
 #include <optional>
 #include <set>
@@ -78,8 +77,7 @@ class BreakUpdate : public client::Pipeline {
 };
 
 /// Frees each of the `targets`, which have been taken over, once its runs have stopped or a
-/// repeated
-/// --break is due. Waits for kStopTime at most, and leaves the locks that are not free in
+/// repetition is due. Waits for kStopTime at most, and leaves the locks that are not free in
 /// `targets`. Logs the reason, and returns the exit status.
 int free_when_stopped(const config::Config& config, client::BatchClient& client,
                       BreakTargets& targets, Log& log);

@@ -72,7 +72,8 @@ void fuzz_token(std::string_view text) {
   const store::Holder read = store::parse_holder(token).value();
   RR_ASSERT(read.pid == written.pid && read.since == written.since && !read.finished);
   RR_ASSERT(store::parse_holder(token + "+").value().finished);
-  const store::Break broken = store::parse_break(store::format_break({kRunId, written})).value();
+  const store::Break broken =
+      store::parse_break(store::format_break({std::string(kRunId), written})).value();
   RR_ASSERT(broken.run == kRunId && broken.origin == read);
   const std::string paused =
       *(store::pause_command("key", {{written, Duration::infinite()}}).end() - 2);
