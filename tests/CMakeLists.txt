@@ -1,14 +1,6 @@
 # One executable per tier (unit, sim, e2e, model). Each TIER/[DIRECTORY/]NAME_test.cpp is the ctest test
 # TIER.[DIRECTORY.]NAME, labelled TIER. The e2e tests that the quick run omits are in e2e_full, and also labelled `full`.
-#   sim/*.cpp     other than tests: the simulator
-#   model/*.cpp   other than tests: the model checker
-#   e2e/*         outside the subjects: the helper program probe, a Redis module, and fixtures that several subjects use
-#   chaos         fault injection, contenders and invariant checks
-#   clients       other lock clients and a reference cron matcher, run by tests and scripts/bench
-#   preload       LD_PRELOAD replacements for C library functions
-#   podman        the container recipes on a real engine; see scripts/try-container
-#   fuzz          fuzz targets and their seeds; see scripts/fuzz
-#   bench         programs for scripts/bench, built by target `bench`
+# README.md describes the other directories.
 
 find_package(doctest REQUIRED)
 # doctest uses __COUNTER__ and, with clang, <ciso646>.
@@ -25,8 +17,10 @@ add_compile_definitions(DOCTEST_CONFIG_SUPER_FAST_ASSERTS)
 set(CMAKE_POSITION_INDEPENDENT_CODE OFF)
 
 # main() for all test executables.
-add_library(rr_doctest STATIC support/machine.cpp support/machine.h support/runner.cpp support/skip.cpp)
-set_source_files_properties(support/runner.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON SKIP_PRECOMPILE_HEADERS ON)
+add_library(rr_doctest STATIC
+  support/runner/machine.cpp support/runner/machine.h support/runner/runner.cpp support/runner/skip.cpp)
+set_source_files_properties(support/runner/runner.cpp
+  PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON SKIP_PRECOMPILE_HEADERS ON)
 target_include_directories(rr_doctest PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 target_link_libraries(rr_doctest PUBLIC rr_options doctest::doctest nlohmann_json::nlohmann_json)
 # These headers dominate the compile time. The tests and their support libraries reuse the result.
@@ -34,12 +28,13 @@ target_precompile_headers(rr_doctest PRIVATE <doctest/doctest.h> <nlohmann/json.
   <fstream> <functional> <map> <memory> <optional> <random> <set> <sstream> <string> <variant> <vector>)
 
 # Code for test jobs. A separate library, because e2e/probe.cpp does not use doctest.
-set(job support/heartbeat.cpp support/escaping_processes.cpp support/job_log.cpp support/wait.cpp)
+set(job support/jobs/heartbeat.cpp support/jobs/escaping_processes.cpp support/jobs/job_log.cpp support/base/wait.cpp)
 add_library(rr_test_job STATIC ${job})
 target_include_directories(rr_test_job PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 target_link_libraries(rr_test_job PUBLIC rr_options)
 
-file(GLOB support CONFIGURE_DEPENDS support/*.cpp support/*.h)
+file(GLOB support CONFIGURE_DEPENDS support/*/*.cpp support/*/*.h)
+list(FILTER support EXCLUDE REGEX "/support/(chaos|preload)/[^/]+$")
 list(FILTER support EXCLUDE REGEX "/(machine|runner|skip|heartbeat|escaping_processes|job_log|wait)\\.cpp$")
 add_library(rr_test_support STATIC ${support})
 target_link_libraries(rr_test_support PUBLIC rr_test_job rr_base rr_doctest PkgConfig::HIREDIS)
@@ -143,7 +138,7 @@ get_property(model_tests DIRECTORY PROPERTY TESTS)
 list(FILTER model_tests INCLUDE REGEX "^model\\.")
 set_tests_properties(${model_tests} PROPERTIES ENVIRONMENT GLIBC_TUNABLES=glibc.malloc.hugetlb=1)
 # The chaos run, started by tests/e2e/locking/random_faults_test.cpp.
-file(GLOB chaos CONFIGURE_DEPENDS chaos/*.cpp chaos/*.h)
+file(GLOB chaos CONFIGURE_DEPENDS support/chaos/*.cpp support/chaos/*.h)
 add_library(rr_chaos STATIC ${chaos})
 target_link_libraries(rr_chaos PUBLIC rr_test_support)
 target_precompile_headers(rr_chaos REUSE_FROM rr_doctest)
@@ -154,14 +149,14 @@ target_sources(rr_e2e INTERFACE e2e/orphan_reaper.cpp)
 rr_add_tests(e2e rr_e2e)
 rr_add_tests(e2e_full rr_e2e)
 # LD_PRELOAD modules for the program under test.
-add_library(slow_exec MODULE preload/slow_exec.cpp)
-add_library(late_reaping MODULE preload/late_reaping.cpp)
-add_library(plain_vfork MODULE preload/plain_vfork.cpp)
-add_library(next_minute MODULE preload/next_minute.cpp)
-add_library(clock_ahead MODULE preload/clock_ahead.cpp)
-add_library(crash MODULE preload/crash.cpp)
-add_library(host_name MODULE preload/host_name.cpp)
-add_library(guard_without_malloc MODULE preload/guard_without_malloc.cpp)
+add_library(slow_exec MODULE support/preload/slow_exec.cpp)
+add_library(late_reaping MODULE support/preload/late_reaping.cpp)
+add_library(plain_vfork MODULE support/preload/plain_vfork.cpp)
+add_library(next_minute MODULE support/preload/next_minute.cpp)
+add_library(clock_ahead MODULE support/preload/clock_ahead.cpp)
+add_library(crash MODULE support/preload/crash.cpp)
+add_library(host_name MODULE support/preload/host_name.cpp)
+add_library(guard_without_malloc MODULE support/preload/guard_without_malloc.cpp)
 target_compile_definitions(rr_e2e INTERFACE
   RR_SLOW_EXEC="$<TARGET_FILE:slow_exec>" RR_LATE_REAPING="$<TARGET_FILE:late_reaping>"
   RR_NEXT_MINUTE="$<TARGET_FILE:next_minute>" RR_CLOCK_AHEAD="$<TARGET_FILE:clock_ahead>"

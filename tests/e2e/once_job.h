@@ -5,9 +5,9 @@
 #include <utility>
 #include <vector>
 
-#include "support/lock_run.h"
-#include "support/retry.h"
-#include "support/temp_dir.h"
+#include "support/base/temp_dir.h"
+#include "support/program/lock_run.h"
+#include "support/runner/retry.h"
 
 namespace redlock::test {
 

@@ -4,8 +4,8 @@
 #include <sys/prctl.h>
 #include <sys/wait.h>
 
-#include "support/listener.h"
-#include "support/process.h"
+#include "support/processes/process.h"
+#include "support/runner/listener.h"
 
 namespace redlock::test {
 namespace {

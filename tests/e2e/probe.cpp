@@ -20,10 +20,10 @@
 #include <map>
 #include <string>
 
-#include "support/escaping_processes.h"
-#include "support/heartbeat.h"
-#include "support/job_log.h"
-#include "support/wait.h"
+#include "support/base/wait.h"
+#include "support/jobs/escaping_processes.h"
+#include "support/jobs/heartbeat.h"
+#include "support/jobs/job_log.h"
 
 namespace {
 

@@ -7,9 +7,9 @@
 #include <cstdint>
 #include <string>
 
-#include "support/launch.h"
-#include "support/text.h"
-#include "support/wait.h"
+#include "support/base/text.h"
+#include "support/base/wait.h"
+#include "support/processes/launch.h"
 
 namespace redlock::test {
 

@@ -9,8 +9,8 @@
 #include <utility>
 #include <vector>
 
-#include "support/lock_run.h"
-#include "support/redis_server.h"
+#include "support/program/lock_run.h"
+#include "support/servers/redis_server.h"
 
 namespace redlock::test {
 

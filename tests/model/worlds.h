@@ -6,7 +6,7 @@
 #include <string>
 
 #include "model/search.h"
-#include "support/test_size.h"
+#include "support/runner/test_size.h"
 
 namespace redlock::model {
 

@@ -6,7 +6,7 @@
 
 #include "sim/check_scenario.h"
 #include "sim/simulation.h"
-#include "support/test_size.h"
+#include "support/runner/test_size.h"
 
 namespace redlock::sim {
 namespace {

@@ -8,7 +8,7 @@
 #include <cstdint>
 
 #include "sim/run_until.h"
-#include "support/test_size.h"
+#include "support/runner/test_size.h"
 
 namespace redlock::sim::delayed_release {
 namespace {

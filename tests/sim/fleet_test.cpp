@@ -9,7 +9,7 @@
 #include <string>
 
 #include "sim/run_until.h"
-#include "support/test_size.h"
+#include "support/runner/test_size.h"
 
 namespace redlock::sim {
 namespace {

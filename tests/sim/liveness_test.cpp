@@ -9,7 +9,7 @@
 #include "sim/host.h"
 #include "sim/simulation.h"
 #include "sim/world.h"
-#include "support/test_size.h"
+#include "support/runner/test_size.h"
 
 namespace redlock::sim {
 namespace {

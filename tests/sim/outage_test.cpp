@@ -5,7 +5,7 @@
 
 #include "core/deadlines.h"
 #include "sim/run_until.h"
-#include "support/test_size.h"
+#include "support/runner/test_size.h"
 
 namespace redlock::sim::outage {
 namespace {

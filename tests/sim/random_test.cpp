@@ -10,8 +10,8 @@
 #include <string>
 
 #include "sim/simulation.h"
-#include "support/seed.h"
-#include "support/test_size.h"
+#include "support/runner/seed.h"
+#include "support/runner/test_size.h"
 
 namespace redlock::sim {
 namespace {

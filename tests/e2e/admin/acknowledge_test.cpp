@@ -12,10 +12,10 @@
 #include "e2e/once_job.h"
 #include "e2e/repeated_break.h"
 #include "e2e/virtual_time.h"
-#include "support/cluster.h"
-#include "support/phrases.h"
-#include "support/quorum.h"
-#include "support/sentinel_group.h"
+#include "support/program/phrases.h"
+#include "support/servers/cluster.h"
+#include "support/servers/quorum.h"
+#include "support/servers/sentinel_group.h"
 
 namespace redlock::test::acknowledge {
 namespace {

@@ -11,13 +11,13 @@
 #include "e2e/admin/fleet.h"
 #include "e2e/once_job.h"
 #include "e2e/repeated_break.h"
-#include "support/cluster.h"
-#include "support/document.h"
-#include "support/phrases.h"
-#include "support/requirements.h"
-#include "support/sentinel_group.h"
-#include "support/terminal.h"
-#include "support/test_size.h"
+#include "support/manual/document.h"
+#include "support/processes/terminal.h"
+#include "support/program/phrases.h"
+#include "support/runner/requirements.h"
+#include "support/runner/test_size.h"
+#include "support/servers/cluster.h"
+#include "support/servers/sentinel_group.h"
 
 namespace redlock::test::break_exclusion {
 namespace {

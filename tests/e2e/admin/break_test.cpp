@@ -12,10 +12,10 @@
 #include "e2e/once_job.h"
 #include "e2e/repeated_break.h"
 #include "os/identity.h"
-#include "support/gateway.h"
-#include "support/lock_run.h"
-#include "support/phrases.h"
-#include "support/quorum.h"
+#include "support/program/lock_run.h"
+#include "support/program/phrases.h"
+#include "support/servers/gateway.h"
+#include "support/servers/quorum.h"
 
 namespace redlock::test::break_lock {
 namespace {

@@ -14,12 +14,12 @@
 #include <vector>
 
 #include "base/text.h"
-#include "support/certificates.h"
-#include "support/cluster.h"
-#include "support/document.h"
-#include "support/lock_run.h"
-#include "support/phrases.h"
-#include "support/sentinel_group.h"
+#include "support/manual/document.h"
+#include "support/program/lock_run.h"
+#include "support/program/phrases.h"
+#include "support/servers/certificates.h"
+#include "support/servers/cluster.h"
+#include "support/servers/sentinel_group.h"
 
 namespace redlock::test::check_vs_runs {
 

@@ -9,17 +9,17 @@
 #include <vector>
 
 #include "store/scripts.h"
-#include "support/certificates.h"
-#include "support/cluster.h"
-#include "support/fake_redis.h"
-#include "support/gateway.h"
-#include "support/lock_run.h"
-#include "support/quorum.h"
-#include "support/requirements.h"
-#include "support/sandbox.h"
-#include "support/sentinel_group.h"
-#include "support/terminal.h"
-#include "support/test_size.h"
+#include "support/manual/sandbox.h"
+#include "support/processes/terminal.h"
+#include "support/program/lock_run.h"
+#include "support/runner/requirements.h"
+#include "support/runner/test_size.h"
+#include "support/servers/certificates.h"
+#include "support/servers/cluster.h"
+#include "support/servers/fake_redis.h"
+#include "support/servers/gateway.h"
+#include "support/servers/quorum.h"
+#include "support/servers/sentinel_group.h"
 
 namespace redlock::test {
 namespace {

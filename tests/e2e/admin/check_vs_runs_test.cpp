@@ -9,9 +9,9 @@
 #include <vector>
 
 #include "e2e/admin/check_site.h"
-#include "support/network.h"
-#include "support/requirements.h"
-#include "support/test_size.h"
+#include "support/network/network.h"
+#include "support/runner/requirements.h"
+#include "support/runner/test_size.h"
 
 namespace redlock::test::check_vs_runs {
 namespace {

@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "e2e/virtual_time.h"
-#include "support/quorum.h"
-#include "support/text.h"
+#include "support/base/text.h"
+#include "support/servers/quorum.h"
 
 namespace redlock::test::team {
 

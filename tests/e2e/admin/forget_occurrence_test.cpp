@@ -10,13 +10,13 @@
 #include "store/keys.h"
 #include "store/lease_scripts.h"
 #include "store/token.h"
-#include "support/cluster.h"
-#include "support/gateway.h"
-#include "support/phrases.h"
-#include "support/quorum.h"
-#include "support/sentinel_group.h"
-#include "support/terminal.h"
-#include "support/wall_time.h"
+#include "support/base/wall_time.h"
+#include "support/processes/terminal.h"
+#include "support/program/phrases.h"
+#include "support/servers/cluster.h"
+#include "support/servers/gateway.h"
+#include "support/servers/quorum.h"
+#include "support/servers/sentinel_group.h"
 
 namespace redlock::test::forget_occurrence {
 namespace {

@@ -7,12 +7,12 @@
 
 #include "e2e/once_job.h"
 #include "e2e/repeated_break.h"
-#include "support/cluster.h"
-#include "support/gateway.h"
-#include "support/phrases.h"
-#include "support/quorum.h"
-#include "support/sentinel_group.h"
-#include "support/terminal.h"
+#include "support/processes/terminal.h"
+#include "support/program/phrases.h"
+#include "support/servers/cluster.h"
+#include "support/servers/gateway.h"
+#include "support/servers/quorum.h"
+#include "support/servers/sentinel_group.h"
 
 namespace redlock::test {
 namespace {

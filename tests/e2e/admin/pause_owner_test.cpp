@@ -4,7 +4,7 @@
 #include <string>
 
 #include "e2e/admin/fleet.h"
-#include "support/phrases.h"
+#include "support/program/phrases.h"
 
 namespace redlock::test::team {
 namespace {

@@ -7,11 +7,11 @@
 #include <vector>
 
 #include "e2e/once_job.h"
-#include "support/cluster.h"
-#include "support/gateway.h"
-#include "support/phrases.h"
-#include "support/quorum.h"
-#include "support/sentinel_group.h"
+#include "support/program/phrases.h"
+#include "support/servers/cluster.h"
+#include "support/servers/gateway.h"
+#include "support/servers/quorum.h"
+#include "support/servers/sentinel_group.h"
 
 namespace redlock::test {
 namespace {

@@ -12,10 +12,10 @@
 #include <vector>
 
 #include "base/text.h"
-#include "support/document.h"
-#include "support/lock_run.h"
-#include "support/phrases.h"
-#include "support/test_size.h"
+#include "support/manual/document.h"
+#include "support/program/lock_run.h"
+#include "support/program/phrases.h"
+#include "support/runner/test_size.h"
 
 namespace redlock::test::server_changes {
 namespace {

@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "e2e/admin/fleet.h"
-#include "support/phrases.h"
-#include "support/text.h"
+#include "support/base/text.h"
+#include "support/program/phrases.h"
 
 namespace redlock::test::team {
 namespace {

@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "base/static_build.h"
-#include "support/certificates.h"
-#include "support/lock_run.h"
+#include "support/program/lock_run.h"
+#include "support/servers/certificates.h"
 
 namespace redlock::test {
 namespace {

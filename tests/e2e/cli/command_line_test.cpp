@@ -2,7 +2,7 @@
 #include <doctest/doctest.h>
 #include <unistd.h>
 
-#include "support/lock_run.h"
+#include "support/program/lock_run.h"
 
 namespace redlock::test {
 namespace {

@@ -5,11 +5,11 @@
 #include <string>
 #include <utility>
 
-#include "support/lock_run.h"
-#include "support/phrases.h"
-#include "support/requirements.h"
-#include "support/strace.h"
-#include "support/temp_dir.h"
+#include "support/base/temp_dir.h"
+#include "support/processes/strace.h"
+#include "support/program/lock_run.h"
+#include "support/program/phrases.h"
+#include "support/runner/requirements.h"
 
 namespace redlock::test {
 namespace {

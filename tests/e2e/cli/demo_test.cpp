@@ -3,8 +3,8 @@
 
 #include <filesystem>
 
-#include "support/lock_run.h"
-#include "support/test_size.h"
+#include "support/program/lock_run.h"
+#include "support/runner/test_size.h"
 
 namespace redlock::test {
 namespace {

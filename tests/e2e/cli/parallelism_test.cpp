@@ -5,9 +5,9 @@
 #include <map>
 #include <string>
 
-#include "support/launch.h"
-#include "support/requirements.h"
-#include "support/temp_dir.h"
+#include "support/base/temp_dir.h"
+#include "support/processes/launch.h"
+#include "support/runner/requirements.h"
 
 namespace redlock::test::parallelism {
 namespace {

@@ -11,10 +11,10 @@
 #include <vector>
 
 #include "e2e/virtual_time.h"
-#include "support/lock_run.h"
-#include "support/phrases.h"
-#include "support/requirements.h"
-#include "support/temp_dir.h"
+#include "support/base/temp_dir.h"
+#include "support/program/lock_run.h"
+#include "support/program/phrases.h"
+#include "support/runner/requirements.h"
 
 namespace redlock::test::refused_input {
 namespace {

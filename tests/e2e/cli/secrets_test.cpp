@@ -7,9 +7,9 @@
 #include <vector>
 
 #include "cli/option_table.h"
-#include "support/certificates.h"
-#include "support/lock_run.h"
-#include "support/test_size.h"
+#include "support/program/lock_run.h"
+#include "support/runner/test_size.h"
+#include "support/servers/certificates.h"
 
 namespace redlock::test::secrets {
 namespace {

@@ -6,10 +6,10 @@
 #include <string>
 #include <vector>
 
-#include "support/launch.h"
-#include "support/requirements.h"
-#include "support/temp_dir.h"
-#include "support/text.h"
+#include "support/base/temp_dir.h"
+#include "support/base/text.h"
+#include "support/processes/launch.h"
+#include "support/runner/requirements.h"
 
 namespace redlock::test {
 namespace {

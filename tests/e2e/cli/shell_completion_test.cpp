@@ -10,10 +10,10 @@
 #include <string>
 #include <vector>
 
-#include "support/lock_run.h"
-#include "support/shell_session.h"
-#include "support/temp_dir.h"
-#include "support/test_size.h"
+#include "support/base/temp_dir.h"
+#include "support/processes/shell_session.h"
+#include "support/program/lock_run.h"
+#include "support/runner/test_size.h"
 
 namespace redlock::test {
 namespace {

@@ -6,11 +6,11 @@
 #include <array>
 #include <string>
 
-#include "support/lock_run.h"
-#include "support/phrases.h"
-#include "support/process.h"
-#include "support/terminal.h"
-#include "support/text.h"
+#include "support/base/text.h"
+#include "support/processes/process.h"
+#include "support/processes/terminal.h"
+#include "support/program/lock_run.h"
+#include "support/program/phrases.h"
 
 namespace redlock::test {
 namespace {

@@ -1,4 +1,4 @@
-// Mutual exclusion with other lock clients (tests/clients) on the same key, using --prefix ''.
+// Mutual exclusion with the lock clients in support/clients on the same key, using --prefix ''.
 #include <doctest/doctest.h>
 
 #include <algorithm>
@@ -7,11 +7,11 @@
 #include <utility>
 #include <vector>
 
-#include "support/job_log.h"
-#include "support/lock_run.h"
-#include "support/phrases.h"
-#include "support/quorum.h"
-#include "support/requirements.h"
+#include "support/jobs/job_log.h"
+#include "support/program/lock_run.h"
+#include "support/program/phrases.h"
+#include "support/runner/requirements.h"
+#include "support/servers/quorum.h"
 
 namespace redlock::test {
 namespace {
@@ -26,7 +26,7 @@ struct InteropClient {
   StringList argv;
 };
 
-const std::string kClientsDirectory = std::string(RR_SOURCE_DIR) + "/tests/clients/";
+const std::string kClientsDirectory = std::string(RR_SOURCE_DIR) + "/tests/support/clients/";
 
 Requirement has_npm_client() {
   return {exists(RR_SOURCE_DIR "/build/deps/clients/complete"),

@@ -6,9 +6,9 @@
 #include <utility>
 #include <vector>
 
-#include "support/lock_run.h"
-#include "support/skip.h"
-#include "support/temp_dir.h"
+#include "support/base/temp_dir.h"
+#include "support/program/lock_run.h"
+#include "support/runner/skip.h"
 
 namespace redlock::test {
 

@@ -10,7 +10,7 @@
 #include "e2e/compatibility/differential/generator.h"
 #include "e2e/compatibility/differential/host.h"
 #include "e2e/compatibility/differential/verdict.h"
-#include "support/test_size.h"
+#include "support/runner/test_size.h"
 
 namespace redlock::test::differential {
 namespace {

@@ -10,7 +10,7 @@
 
 #include "e2e/compatibility/previous_release.h"
 #include "e2e/virtual_time.h"
-#include "support/phrases.h"
+#include "support/program/phrases.h"
 
 namespace redlock::test::mixed_monitoring {
 namespace {

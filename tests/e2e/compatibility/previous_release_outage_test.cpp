@@ -9,7 +9,7 @@
 #include "e2e/compatibility/differential/outage_execution.h"
 #include "e2e/compatibility/differential/outage_generator.h"
 #include "e2e/compatibility/differential/verdict.h"
-#include "support/test_size.h"
+#include "support/runner/test_size.h"
 
 namespace redlock::test::differential {
 namespace {

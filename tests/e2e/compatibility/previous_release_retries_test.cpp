@@ -10,8 +10,8 @@
 
 #include "e2e/compatibility/previous_release.h"
 #include "e2e/schedules/dead_holder.h"
-#include "support/document.h"
-#include "support/phrases.h"
+#include "support/manual/document.h"
+#include "support/program/phrases.h"
 
 namespace redlock::test::mixed_retries {
 namespace {

@@ -10,12 +10,12 @@
 #include "e2e/compatibility/previous_release.h"
 #include "e2e/repeated_break.h"
 #include "e2e/virtual_time.h"
-#include "support/gateway.h"
-#include "support/job_log.h"
-#include "support/lock_run.h"
-#include "support/phrases.h"
-#include "support/quorum.h"
-#include "support/skip.h"
+#include "support/jobs/job_log.h"
+#include "support/program/lock_run.h"
+#include "support/program/phrases.h"
+#include "support/runner/skip.h"
+#include "support/servers/gateway.h"
+#include "support/servers/quorum.h"
 
 namespace redlock::test::mixed_runs {
 namespace {

@@ -8,7 +8,7 @@
 #include <string>
 
 #include "e2e/compatibility/stored/checks.h"
-#include "support/cluster.h"
+#include "support/servers/cluster.h"
 
 namespace redlock::test::stored {
 namespace {

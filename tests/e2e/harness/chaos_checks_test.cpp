@@ -1,7 +1,7 @@
 // Each invariant check of the chaos run must detect a record that violates it.
 #include <doctest/doctest.h>
 
-#include "chaos/record.h"
+#include "support/chaos/record.h"
 
 namespace redlock::chaos {
 namespace {

@@ -11,11 +11,11 @@
 #include <string>
 
 #include "e2e/once_job.h"
-#include "support/job_log.h"
-#include "support/process.h"
-#include "support/retry.h"
-#include "support/seed.h"
-#include "support/skip.h"
+#include "support/jobs/job_log.h"
+#include "support/processes/process.h"
+#include "support/runner/retry.h"
+#include "support/runner/seed.h"
+#include "support/runner/skip.h"
 
 namespace redlock::test {
 namespace {

@@ -2,14 +2,14 @@
 #include <doctest/doctest.h>
 #include <signal.h>
 
-#include "support/fault_proxy.h"
-#include "support/job_log.h"
-#include "support/lock_run.h"
-#include "support/network.h"
-#include "support/process.h"
-#include "support/proxy.h"
-#include "support/quorum.h"
-#include "support/requirements.h"
+#include "support/jobs/job_log.h"
+#include "support/network/fault_proxy.h"
+#include "support/network/network.h"
+#include "support/network/proxy.h"
+#include "support/processes/process.h"
+#include "support/program/lock_run.h"
+#include "support/runner/requirements.h"
+#include "support/servers/quorum.h"
 
 namespace redlock::test {
 namespace {

@@ -7,11 +7,11 @@
 
 #include <filesystem>
 
-#include "support/job_log.h"
-#include "support/lock_run.h"
-#include "support/loopback.h"
-#include "support/process.h"
-#include "support/strace.h"
+#include "support/jobs/job_log.h"
+#include "support/network/loopback.h"
+#include "support/processes/process.h"
+#include "support/processes/strace.h"
+#include "support/program/lock_run.h"
 
 namespace redlock::test {
 namespace {
@@ -208,7 +208,7 @@ TEST_CASE("the default seed is constant in the quick run, and new in each run at
 TEST_CASE("no test draws a seed of its own, which would change in a retry") {
   Launch search({"grep", "-rlE", "--include=*.cpp", "--include=*.h",
                  "random_[d]evice|\\bsrand(om)?\\(", "."});
-  CHECK(search.cwd(RR_SOURCE_DIR "/tests").run().out == "./support/runner.cpp\n");
+  CHECK(search.cwd(RR_SOURCE_DIR "/tests").run().out == "./support/runner/runner.cpp\n");
 }
 
 TEST_CASE("a skipped test is named with the reason, and fails if RR_NO_SKIP is set") {

@@ -1,15 +1,15 @@
-// Self-tests of support/transcript.h, which show that a wrong transcript fails.
+// Self-tests of support/manual/transcript.h, which show that a wrong transcript fails.
 #include <doctest/doctest.h>
 
 #include <string>
 
 #include "e2e/manual/transcript_hosts.h"
 #include "e2e/virtual_time.h"
-#include "support/launch.h"
-#include "support/requirements.h"
-#include "support/text.h"
-#include "support/transcript.h"
-#include "support/wait.h"
+#include "support/base/text.h"
+#include "support/base/wait.h"
+#include "support/manual/transcript.h"
+#include "support/processes/launch.h"
+#include "support/runner/requirements.h"
 
 namespace redlock::test {
 namespace {

@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "e2e/once_job.h"
-#include "support/proxy.h"
-#include "support/quorum.h"
+#include "support/network/proxy.h"
+#include "support/servers/quorum.h"
 
 namespace redlock::test::evidence {
 namespace {

@@ -5,9 +5,9 @@
 #include <algorithm>
 #include <functional>
 
-#include "support/job_log.h"
-#include "support/lock_run.h"
-#include "support/process.h"
+#include "support/jobs/job_log.h"
+#include "support/processes/process.h"
+#include "support/program/lock_run.h"
 
 namespace redlock::test {
 namespace {

@@ -3,9 +3,9 @@
 
 #include <algorithm>
 
-#include "support/lock_run.h"
-#include "support/phrases.h"
-#include "support/quorum.h"
+#include "support/program/lock_run.h"
+#include "support/program/phrases.h"
+#include "support/servers/quorum.h"
 
 namespace redlock::test {
 namespace {

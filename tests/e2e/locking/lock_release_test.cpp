@@ -4,10 +4,10 @@
 #include <string>
 #include <vector>
 
-#include "support/lock_run.h"
-#include "support/phrases.h"
-#include "support/quorum.h"
-#include "support/sentinel_group.h"
+#include "support/program/lock_run.h"
+#include "support/program/phrases.h"
+#include "support/servers/quorum.h"
+#include "support/servers/sentinel_group.h"
 
 namespace redlock::test {
 namespace {

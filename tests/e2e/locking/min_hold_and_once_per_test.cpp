@@ -5,9 +5,9 @@
 #include <string>
 #include <vector>
 
-#include "support/job_log.h"
-#include "support/lock_run.h"
-#include "support/quorum.h"
+#include "support/jobs/job_log.h"
+#include "support/program/lock_run.h"
+#include "support/servers/quorum.h"
 
 namespace redlock::test {
 namespace {

@@ -3,8 +3,8 @@
 
 #include <algorithm>
 
-#include "support/job_log.h"
-#include "support/lock_run.h"
+#include "support/jobs/job_log.h"
+#include "support/program/lock_run.h"
 
 namespace redlock::test {
 namespace {

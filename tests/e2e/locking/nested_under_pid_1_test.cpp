@@ -7,10 +7,10 @@
 
 #include "e2e/pid_namespace.h"
 #include "e2e/repeated_break.h"
-#include "support/lock_run.h"
-#include "support/process.h"
-#include "support/requirements.h"
-#include "support/unprivileged.h"
+#include "support/processes/process.h"
+#include "support/processes/unprivileged.h"
+#include "support/program/lock_run.h"
+#include "support/runner/requirements.h"
 
 namespace redlock::test {
 namespace {

@@ -5,10 +5,10 @@
 #include <string>
 #include <vector>
 
-#include "support/lock_run.h"
-#include "support/phrases.h"
-#include "support/process.h"
-#include "support/quorum.h"
+#include "support/processes/process.h"
+#include "support/program/lock_run.h"
+#include "support/program/phrases.h"
+#include "support/servers/quorum.h"
 
 namespace redlock::test {
 namespace {

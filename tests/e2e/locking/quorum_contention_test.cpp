@@ -5,10 +5,10 @@
 #include <cstdint>
 #include <string>
 
-#include "support/job_log.h"
-#include "support/lock_run.h"
-#include "support/quorum.h"
-#include "support/test_size.h"
+#include "support/jobs/job_log.h"
+#include "support/program/lock_run.h"
+#include "support/runner/test_size.h"
+#include "support/servers/quorum.h"
 
 namespace redlock::test {
 namespace {

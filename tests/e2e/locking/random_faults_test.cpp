@@ -4,9 +4,9 @@
 #include <cstdio>
 #include <cstdlib>
 
-#include "chaos/chaos_run.h"
-#include "support/seed.h"
-#include "support/test_size.h"
+#include "support/chaos/chaos_run.h"
+#include "support/runner/seed.h"
+#include "support/runner/test_size.h"
 
 namespace redlock::chaos {
 namespace {

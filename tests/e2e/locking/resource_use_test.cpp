@@ -4,10 +4,10 @@
 
 #include <atomic>
 
-#include "support/gateway.h"
-#include "support/lock_run.h"
-#include "support/process.h"
-#include "support/quorum.h"
+#include "support/processes/process.h"
+#include "support/program/lock_run.h"
+#include "support/servers/gateway.h"
+#include "support/servers/quorum.h"
 
 namespace redlock::test {
 namespace {

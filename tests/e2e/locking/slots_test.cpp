@@ -5,11 +5,11 @@
 #include <string>
 #include <vector>
 
-#include "support/cluster.h"
-#include "support/job_log.h"
-#include "support/lock_run.h"
-#include "support/phrases.h"
-#include "support/quorum.h"
+#include "support/jobs/job_log.h"
+#include "support/program/lock_run.h"
+#include "support/program/phrases.h"
+#include "support/servers/cluster.h"
+#include "support/servers/quorum.h"
 
 namespace redlock::test {
 namespace {

@@ -7,8 +7,8 @@
 #include <regex>
 
 #include "e2e/virtual_time.h"
-#include "support/lock_run.h"
-#include "support/phrases.h"
+#include "support/program/lock_run.h"
+#include "support/program/phrases.h"
 
 namespace redlock::test {
 namespace {

@@ -6,10 +6,10 @@
 #include <string>
 #include <vector>
 
-#include "support/job_log.h"
-#include "support/lock_run.h"
-#include "support/proxy.h"
-#include "support/quorum.h"
+#include "support/jobs/job_log.h"
+#include "support/network/proxy.h"
+#include "support/program/lock_run.h"
+#include "support/servers/quorum.h"
 
 namespace redlock::test {
 namespace {

@@ -14,11 +14,11 @@
 #include <vector>
 
 #include "base/text.h"
-#include "support/document.h"
-#include "support/lock_run.h"
-#include "support/markdown.h"
-#include "support/requirements.h"
-#include "support/temp_dir.h"
+#include "support/base/temp_dir.h"
+#include "support/manual/document.h"
+#include "support/manual/markdown.h"
+#include "support/program/lock_run.h"
+#include "support/runner/requirements.h"
 
 namespace redlock::test {
 namespace {
@@ -33,12 +33,12 @@ MarkdownSection section_of(const std::string& page, const std::string& heading) 
   return {};
 }
 
-/// Replaces the constants of support/phrases.h in `source` with their literals, and joins literals
-/// that are added to each other.
+/// Replaces the constants of support/program/phrases.h in `source` with their literals, and joins
+/// literals that are added to each other.
 std::string with_phrases_expanded(std::string source) {
   if (!contains(source, "phrase::")) return source;
   const std::regex definition(R"(inline const std::string (k\w+) = (".*");)");
-  for (const std::string& line : lines_of(source_text("tests/support/phrases.h"))) {
+  for (const std::string& line : lines_of(source_text("tests/support/program/phrases.h"))) {
     std::smatch match;
     if (!std::regex_match(line, match, definition)) continue;
     const std::string name = "phrase::" + match.str(1);

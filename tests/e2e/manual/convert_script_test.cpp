@@ -5,10 +5,10 @@
 #include <string>
 #include <vector>
 
-#include "support/document.h"
-#include "support/lock_run.h"
-#include "support/requirements.h"
-#include "support/sandbox.h"
+#include "support/manual/document.h"
+#include "support/manual/sandbox.h"
+#include "support/program/lock_run.h"
+#include "support/runner/requirements.h"
 
 namespace redlock::test {
 namespace {

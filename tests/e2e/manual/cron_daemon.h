@@ -4,10 +4,10 @@
 #include <string>
 #include <vector>
 
-#include "support/document.h"
-#include "support/launch.h"
-#include "support/sandbox.h"
-#include "support/temp_dir.h"
+#include "support/base/temp_dir.h"
+#include "support/manual/document.h"
+#include "support/manual/sandbox.h"
+#include "support/processes/launch.h"
 
 namespace redlock::test {
 

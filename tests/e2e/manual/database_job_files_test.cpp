@@ -6,9 +6,9 @@
 
 #include "e2e/manual/database_job_hosts.h"
 #include "e2e/manual/database_servers.h"
-#include "support/document.h"
-#include "support/lock_run.h"
-#include "support/test_size.h"
+#include "support/manual/document.h"
+#include "support/program/lock_run.h"
+#include "support/runner/test_size.h"
 
 namespace redlock::test::database_jobs {
 namespace {

@@ -9,8 +9,8 @@
 #include "e2e/manual/database_servers.h"
 #include "e2e/recipes_zone.h"
 #include "e2e/repeated_break.h"
-#include "support/document.h"
-#include "support/lock_run.h"
+#include "support/manual/document.h"
+#include "support/program/lock_run.h"
 
 namespace redlock::test::database_jobs {
 

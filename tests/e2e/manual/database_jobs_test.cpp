@@ -12,12 +12,12 @@
 
 #include "e2e/manual/database_job_hosts.h"
 #include "e2e/manual/database_servers.h"
-#include "support/document.h"
-#include "support/lock_run.h"
-#include "support/markdown.h"
-#include "support/network.h"
-#include "support/process.h"
-#include "support/test_size.h"
+#include "support/manual/document.h"
+#include "support/manual/markdown.h"
+#include "support/network/network.h"
+#include "support/processes/process.h"
+#include "support/program/lock_run.h"
+#include "support/runner/test_size.h"
 
 namespace redlock::test::database_jobs {
 namespace {

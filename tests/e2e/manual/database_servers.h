@@ -13,12 +13,12 @@
 #include <string>
 #include <vector>
 
-#include "support/launch.h"
-#include "support/network.h"
-#include "support/requirements.h"
-#include "support/temp_dir.h"
-#include "support/text.h"
-#include "support/unprivileged.h"
+#include "support/base/temp_dir.h"
+#include "support/base/text.h"
+#include "support/network/network.h"
+#include "support/processes/launch.h"
+#include "support/processes/unprivileged.h"
+#include "support/runner/requirements.h"
 
 namespace redlock::test {
 

@@ -4,8 +4,8 @@
 #include <sstream>
 #include <string>
 
-#include "support/lock_run.h"
-#include "support/temp_dir.h"
+#include "support/base/temp_dir.h"
+#include "support/program/lock_run.h"
 
 namespace redlock::test {
 namespace {

@@ -5,9 +5,9 @@
 #include <string>
 #include <vector>
 
-#include "support/document.h"
-#include "support/lock_run.h"
-#include "support/quorum_job.h"
+#include "support/jobs/quorum_job.h"
+#include "support/manual/document.h"
+#include "support/program/lock_run.h"
 
 namespace redlock::test {
 namespace {

@@ -13,10 +13,10 @@
 
 #include "base/text.h"
 #include "e2e/virtual_time.h"
-#include "support/document.h"
-#include "support/lock_run.h"
-#include "support/temp_dir.h"
-#include "support/test_size.h"
+#include "support/base/temp_dir.h"
+#include "support/manual/document.h"
+#include "support/program/lock_run.h"
+#include "support/runner/test_size.h"
 
 namespace redlock::test::limits_examples {
 namespace {

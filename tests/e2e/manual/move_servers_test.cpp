@@ -10,12 +10,12 @@
 #include <vector>
 
 #include "e2e/virtual_time.h"
-#include "support/document.h"
-#include "support/job_log.h"
-#include "support/lock_run.h"
-#include "support/requirements.h"
-#include "support/sandbox.h"
-#include "support/test_size.h"
+#include "support/jobs/job_log.h"
+#include "support/manual/document.h"
+#include "support/manual/sandbox.h"
+#include "support/program/lock_run.h"
+#include "support/runner/requirements.h"
+#include "support/runner/test_size.h"
 
 namespace redlock::test {
 namespace {

@@ -9,11 +9,11 @@
 #include <string>
 #include <vector>
 
-#include "support/document.h"
-#include "support/lock_run.h"
-#include "support/requirements.h"
-#include "support/sandbox.h"
-#include "support/test_size.h"
+#include "support/manual/document.h"
+#include "support/manual/sandbox.h"
+#include "support/program/lock_run.h"
+#include "support/runner/requirements.h"
+#include "support/runner/test_size.h"
 
 namespace redlock::test {
 namespace {

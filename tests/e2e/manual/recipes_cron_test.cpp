@@ -10,12 +10,12 @@
 
 #include "e2e/manual/cron_daemon.h"
 #include "e2e/recipes_zone.h"
-#include "support/document.h"
-#include "support/lock_run.h"
-#include "support/phrases.h"
-#include "support/process.h"
-#include "support/requirements.h"
-#include "support/sandbox.h"
+#include "support/manual/document.h"
+#include "support/manual/sandbox.h"
+#include "support/processes/process.h"
+#include "support/program/lock_run.h"
+#include "support/program/phrases.h"
+#include "support/runner/requirements.h"
 
 namespace redlock::test {
 namespace {

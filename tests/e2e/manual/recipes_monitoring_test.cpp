@@ -8,11 +8,11 @@
 #include <vector>
 
 #include "e2e/virtual_time.h"
-#include "support/document.h"
-#include "support/lock_run.h"
-#include "support/phrases.h"
-#include "support/requirements.h"
-#include "support/sandbox.h"
+#include "support/manual/document.h"
+#include "support/manual/sandbox.h"
+#include "support/program/lock_run.h"
+#include "support/program/phrases.h"
+#include "support/runner/requirements.h"
 
 namespace redlock::test {
 namespace {

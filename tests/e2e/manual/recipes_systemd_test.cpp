@@ -8,11 +8,11 @@
 
 #include "e2e/manual/recipes_prefork.h"
 #include "e2e/recipes_zone.h"
-#include "support/document.h"
-#include "support/lock_run.h"
-#include "support/requirements.h"
-#include "support/sandbox.h"
-#include "support/systemd_host.h"
+#include "support/manual/document.h"
+#include "support/manual/sandbox.h"
+#include "support/manual/systemd_host.h"
+#include "support/program/lock_run.h"
+#include "support/runner/requirements.h"
 
 namespace redlock::test {
 namespace {

@@ -12,9 +12,9 @@
 
 #include "base/duration.h"
 #include "e2e/virtual_time.h"
-#include "support/document.h"
-#include "support/markdown.h"
-#include "support/phrases.h"
+#include "support/manual/document.h"
+#include "support/manual/markdown.h"
+#include "support/program/phrases.h"
 
 namespace redlock::test::manual_examples {
 namespace {

@@ -3,10 +3,10 @@
 
 #include <string>
 
-#include "support/document.h"
-#include "support/launch.h"
-#include "support/markdown.h"
-#include "support/text.h"
+#include "support/base/text.h"
+#include "support/manual/document.h"
+#include "support/manual/markdown.h"
+#include "support/processes/launch.h"
 
 namespace redlock::test {
 namespace {

@@ -5,9 +5,9 @@
 #include <string>
 
 #include "e2e/virtual_time.h"
-#include "support/launch.h"
-#include "support/sandbox.h"
-#include "support/transcript.h"
+#include "support/manual/sandbox.h"
+#include "support/manual/transcript.h"
+#include "support/processes/launch.h"
 
 namespace redlock::test {
 

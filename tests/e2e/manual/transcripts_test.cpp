@@ -1,5 +1,5 @@
 // Compares every transcript in the README and the manual with the real program. The format and the
-// rule for varying values are in support/transcript.h.
+// rule for varying values are in support/manual/transcript.h.
 #include <doctest/doctest.h>
 
 #include <map>
@@ -7,9 +7,9 @@
 
 #include "e2e/manual/transcript_hosts.h"
 #include "e2e/virtual_time.h"
-#include "support/document.h"
-#include "support/phrases.h"
-#include "support/requirements.h"
+#include "support/manual/document.h"
+#include "support/program/phrases.h"
+#include "support/runner/requirements.h"
 
 namespace redlock::test {
 namespace {

@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "e2e/virtual_time.h"
-#include "support/phrases.h"
-#include "support/quorum.h"
+#include "support/program/phrases.h"
+#include "support/servers/quorum.h"
 
 namespace redlock::test::remind {
 

@@ -9,10 +9,10 @@
 #include <vector>
 
 #include "e2e/once_job.h"
-#include "support/phrases.h"
-#include "support/quorum.h"
-#include "support/sentinel_group.h"
-#include "support/terminal.h"
+#include "support/processes/terminal.h"
+#include "support/program/phrases.h"
+#include "support/servers/quorum.h"
+#include "support/servers/sentinel_group.h"
 
 namespace redlock::test::inspect_quorum {
 namespace {

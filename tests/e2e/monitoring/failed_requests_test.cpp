@@ -11,13 +11,13 @@
 #include <vector>
 
 #include "base/text.h"
-#include "support/cluster.h"
-#include "support/fault_proxy.h"
-#include "support/gateway.h"
-#include "support/lock_run.h"
-#include "support/quorum.h"
-#include "support/sentinel_group.h"
-#include "support/test_size.h"
+#include "support/network/fault_proxy.h"
+#include "support/program/lock_run.h"
+#include "support/runner/test_size.h"
+#include "support/servers/cluster.h"
+#include "support/servers/gateway.h"
+#include "support/servers/quorum.h"
+#include "support/servers/sentinel_group.h"
 
 namespace redlock::test::inspect_fault {
 namespace {

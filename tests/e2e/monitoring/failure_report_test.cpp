@@ -8,7 +8,7 @@
 
 #include "e2e/monitoring/cron_mails.h"
 #include "e2e/once_job.h"
-#include "support/terminal.h"
+#include "support/processes/terminal.h"
 
 namespace redlock::test::remind {
 namespace {

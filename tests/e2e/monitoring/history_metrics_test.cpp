@@ -10,10 +10,10 @@
 
 #include "e2e/once_job.h"
 #include "e2e/virtual_time.h"
-#include "support/lock_run.h"
-#include "support/phrases.h"
-#include "support/quorum.h"
-#include "support/requirements.h"
+#include "support/program/lock_run.h"
+#include "support/program/phrases.h"
+#include "support/runner/requirements.h"
+#include "support/servers/quorum.h"
 
 namespace redlock::test {
 namespace {

@@ -7,7 +7,7 @@
 #include <nlohmann/json.hpp>
 #include <string>
 
-#include "support/lock_run.h"
+#include "support/program/lock_run.h"
 
 namespace redlock::test::history_storage {
 namespace {

@@ -15,10 +15,10 @@
 #include <vector>
 
 #include "e2e/virtual_time.h"
-#include "support/phrases.h"
-#include "support/quorum.h"
-#include "support/temp_dir.h"
-#include "support/test_size.h"
+#include "support/base/temp_dir.h"
+#include "support/program/phrases.h"
+#include "support/runner/test_size.h"
+#include "support/servers/quorum.h"
 
 namespace redlock::test::month {
 namespace {

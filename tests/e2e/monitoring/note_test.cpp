@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "e2e/once_job.h"
-#include "support/phrases.h"
+#include "support/program/phrases.h"
 
 namespace redlock::test {
 namespace {

@@ -5,13 +5,13 @@
 #include <string>
 #include <vector>
 
-#include "support/cluster.h"
-#include "support/gateway.h"
-#include "support/lock_run.h"
-#include "support/phrases.h"
-#include "support/process.h"
-#include "support/quorum.h"
-#include "support/sentinel_group.h"
+#include "support/processes/process.h"
+#include "support/program/lock_run.h"
+#include "support/program/phrases.h"
+#include "support/servers/cluster.h"
+#include "support/servers/gateway.h"
+#include "support/servers/quorum.h"
+#include "support/servers/sentinel_group.h"
 
 namespace redlock::test {
 namespace {

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "e2e/monitoring/cron_mails.h"
-#include "support/test_size.h"
+#include "support/runner/test_size.h"
 
 namespace redlock::test::remind {
 namespace {

@@ -8,14 +8,14 @@
 
 #include "e2e/once_job.h"
 #include "e2e/virtual_time.h"
-#include "support/cluster.h"
-#include "support/phrases.h"
-#include "support/process.h"
-#include "support/proxy.h"
-#include "support/quorum.h"
-#include "support/sentinel_group.h"
-#include "support/terminal.h"
-#include "support/test_size.h"
+#include "support/network/proxy.h"
+#include "support/processes/process.h"
+#include "support/processes/terminal.h"
+#include "support/program/phrases.h"
+#include "support/runner/test_size.h"
+#include "support/servers/cluster.h"
+#include "support/servers/quorum.h"
+#include "support/servers/sentinel_group.h"
 
 namespace redlock::test::overdue {
 namespace {

@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "e2e/once_job.h"
-#include "support/gateway.h"
-#include "support/quorum.h"
+#include "support/servers/gateway.h"
+#include "support/servers/quorum.h"
 
 namespace redlock::test::partial_pause {
 namespace {

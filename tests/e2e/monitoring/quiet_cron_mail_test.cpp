@@ -9,12 +9,12 @@
 #include <vector>
 
 #include "e2e/once_job.h"
-#include "support/cluster.h"
-#include "support/phrases.h"
-#include "support/quorum.h"
-#include "support/sentinel_group.h"
-#include "support/terminal.h"
-#include "support/test_size.h"
+#include "support/processes/terminal.h"
+#include "support/program/phrases.h"
+#include "support/runner/test_size.h"
+#include "support/servers/cluster.h"
+#include "support/servers/quorum.h"
+#include "support/servers/sentinel_group.h"
 
 namespace redlock::test::quiet {
 namespace {

@@ -9,7 +9,7 @@
 
 #include "e2e/monitoring/cron_mails.h"
 #include "e2e/repeated_break.h"
-#include "support/test_size.h"
+#include "support/runner/test_size.h"
 
 namespace redlock::test::remind {
 namespace {

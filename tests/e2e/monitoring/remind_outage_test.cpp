@@ -11,14 +11,14 @@
 #include <vector>
 
 #include "e2e/virtual_time.h"
-#include "support/cluster.h"
-#include "support/fake_redis.h"
-#include "support/fault_proxy.h"
-#include "support/phrases.h"
-#include "support/proxy.h"
-#include "support/quorum.h"
-#include "support/sentinel_group.h"
-#include "support/test_size.h"
+#include "support/network/fault_proxy.h"
+#include "support/network/proxy.h"
+#include "support/program/phrases.h"
+#include "support/runner/test_size.h"
+#include "support/servers/cluster.h"
+#include "support/servers/fake_redis.h"
+#include "support/servers/quorum.h"
+#include "support/servers/sentinel_group.h"
 
 namespace redlock::test::remind_outage {
 namespace {

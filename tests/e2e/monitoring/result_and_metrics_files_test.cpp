@@ -16,12 +16,12 @@
 #include <string>
 #include <vector>
 
-#include "support/hung_mount.h"
-#include "support/lock_run.h"
-#include "support/phrases.h"
-#include "support/process.h"
-#include "support/requirements.h"
-#include "support/unprivileged.h"
+#include "support/processes/process.h"
+#include "support/processes/unprivileged.h"
+#include "support/program/lock_run.h"
+#include "support/program/phrases.h"
+#include "support/runner/requirements.h"
+#include "support/system/hung_mount.h"
 
 namespace redlock::test {
 namespace {

@@ -8,12 +8,12 @@
 #include <vector>
 
 #include "e2e/repeated_break.h"
-#include "support/cluster.h"
-#include "support/lock_run.h"
-#include "support/phrases.h"
-#include "support/process.h"
-#include "support/quorum.h"
-#include "support/terminal.h"
+#include "support/processes/process.h"
+#include "support/processes/terminal.h"
+#include "support/program/lock_run.h"
+#include "support/program/phrases.h"
+#include "support/servers/cluster.h"
+#include "support/servers/quorum.h"
 
 namespace redlock::test {
 namespace {

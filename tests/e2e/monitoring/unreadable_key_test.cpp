@@ -10,10 +10,10 @@
 
 #include "e2e/virtual_time.h"
 #include "store/keys.h"
-#include "support/cluster.h"
-#include "support/phrases.h"
-#include "support/quorum.h"
-#include "support/test_size.h"
+#include "support/program/phrases.h"
+#include "support/runner/test_size.h"
+#include "support/servers/cluster.h"
+#include "support/servers/quorum.h"
 
 namespace redlock::test::unreadable_key {
 namespace {

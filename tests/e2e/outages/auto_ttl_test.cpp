@@ -8,10 +8,10 @@
 
 #include "e2e/once_job.h"
 #include "e2e/recipes_zone.h"
-#include "support/process.h"
-#include "support/proxy.h"
-#include "support/sentinel_group.h"
-#include "support/test_size.h"
+#include "support/network/proxy.h"
+#include "support/processes/process.h"
+#include "support/runner/test_size.h"
+#include "support/servers/sentinel_group.h"
 
 namespace redlock::test::auto_ttl {
 namespace {

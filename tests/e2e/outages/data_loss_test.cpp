@@ -4,8 +4,8 @@
 #include <string>
 #include <vector>
 
-#include "support/job_log.h"
-#include "support/lock_run.h"
+#include "support/jobs/job_log.h"
+#include "support/program/lock_run.h"
 
 namespace redlock::test {
 namespace {

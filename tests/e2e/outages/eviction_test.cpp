@@ -6,7 +6,7 @@
 #include "e2e/once_job.h"
 #include "e2e/virtual_time.h"
 #include "store/keys.h"
-#include "support/phrases.h"
+#include "support/program/phrases.h"
 
 namespace redlock::test::eviction {
 namespace {

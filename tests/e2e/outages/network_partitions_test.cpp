@@ -2,12 +2,12 @@
 // another, and five servers that can be disconnected from either.
 #include <doctest/doctest.h>
 
-#include "support/job_log.h"
-#include "support/lock_run.h"
-#include "support/network.h"
-#include "support/quorum.h"
-#include "support/quorum_job.h"
-#include "support/requirements.h"
+#include "support/jobs/job_log.h"
+#include "support/jobs/quorum_job.h"
+#include "support/network/network.h"
+#include "support/program/lock_run.h"
+#include "support/runner/requirements.h"
+#include "support/servers/quorum.h"
 
 namespace redlock::test {
 namespace {

@@ -6,10 +6,10 @@
 
 #include "e2e/once_job.h"
 #include "e2e/recipes_zone.h"
-#include "support/lock_run.h"
-#include "support/process.h"
-#include "support/quorum.h"
-#include "support/test_size.h"
+#include "support/processes/process.h"
+#include "support/program/lock_run.h"
+#include "support/runner/test_size.h"
+#include "support/servers/quorum.h"
 
 namespace redlock::test {
 namespace {

@@ -4,10 +4,10 @@
 
 #include <functional>
 
-#include "support/job_log.h"
-#include "support/lock_run.h"
-#include "support/quorum.h"
-#include "support/quorum_job.h"
+#include "support/jobs/job_log.h"
+#include "support/jobs/quorum_job.h"
+#include "support/program/lock_run.h"
+#include "support/servers/quorum.h"
 
 namespace redlock::test {
 namespace {

@@ -2,10 +2,10 @@
 #include <doctest/doctest.h>
 #include <signal.h>
 
-#include "support/fake_redis.h"
-#include "support/lock_run.h"
-#include "support/phrases.h"
-#include "support/requirements.h"
+#include "support/program/lock_run.h"
+#include "support/program/phrases.h"
+#include "support/runner/requirements.h"
+#include "support/servers/fake_redis.h"
 
 namespace redlock::test {
 namespace {

@@ -10,13 +10,13 @@
 #include <vector>
 
 #include "base/unique_fd.h"
-#include "support/gateway.h"
-#include "support/job_log.h"
-#include "support/lock_run.h"
-#include "support/phrases.h"
-#include "support/proxy.h"
-#include "support/quorum.h"
-#include "support/test_size.h"
+#include "support/jobs/job_log.h"
+#include "support/network/proxy.h"
+#include "support/program/lock_run.h"
+#include "support/program/phrases.h"
+#include "support/runner/test_size.h"
+#include "support/servers/gateway.h"
+#include "support/servers/quorum.h"
 
 namespace redlock::test {
 namespace {

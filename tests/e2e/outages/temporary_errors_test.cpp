@@ -7,9 +7,9 @@
 #include <vector>
 
 #include "e2e/once_job.h"
-#include "support/certificates.h"
-#include "support/fake_redis.h"
-#include "support/proxy.h"
+#include "support/network/proxy.h"
+#include "support/servers/certificates.h"
+#include "support/servers/fake_redis.h"
 
 namespace redlock::test::temporary_error {
 namespace {

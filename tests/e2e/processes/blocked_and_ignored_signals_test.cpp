@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "e2e/processes/tracked_job.h"
-#include "support/escaping_processes.h"
+#include "support/jobs/escaping_processes.h"
 
 namespace redlock::test {
 namespace {

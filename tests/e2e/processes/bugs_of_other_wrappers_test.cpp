@@ -6,12 +6,12 @@
 
 #include <cstdlib>
 
-#include "support/job_log.h"
-#include "support/lock_run.h"
-#include "support/process.h"
-#include "support/requirements.h"
-#include "support/strace.h"
-#include "support/unprivileged.h"
+#include "support/jobs/job_log.h"
+#include "support/processes/process.h"
+#include "support/processes/strace.h"
+#include "support/processes/unprivileged.h"
+#include "support/program/lock_run.h"
+#include "support/runner/requirements.h"
 
 namespace redlock::test {
 namespace {

@@ -10,13 +10,13 @@
 #include <sstream>
 
 #include "os/cgroup.h"
-#include "support/cgroups.h"
-#include "support/forked.h"
-#include "support/job_log.h"
-#include "support/lock_run.h"
-#include "support/process.h"
-#include "support/requirements.h"
-#include "support/unprivileged.h"
+#include "support/jobs/job_log.h"
+#include "support/processes/forked.h"
+#include "support/processes/process.h"
+#include "support/processes/unprivileged.h"
+#include "support/program/lock_run.h"
+#include "support/runner/requirements.h"
+#include "support/system/cgroups.h"
 
 namespace redlock::test {
 namespace {

@@ -10,13 +10,13 @@
 #include <string>
 #include <vector>
 
-#include "support/hung_mount.h"
-#include "support/lock_run.h"
-#include "support/phrases.h"
-#include "support/process.h"
-#include "support/quorum.h"
-#include "support/requirements.h"
-#include "support/strace.h"
+#include "support/processes/process.h"
+#include "support/processes/strace.h"
+#include "support/program/lock_run.h"
+#include "support/program/phrases.h"
+#include "support/runner/requirements.h"
+#include "support/servers/quorum.h"
+#include "support/system/hung_mount.h"
 
 namespace redlock::test {
 namespace {

@@ -4,10 +4,10 @@
 #include <chrono>
 #include <regex>
 
-#include "support/lock_run.h"
-#include "support/phrases.h"
-#include "support/process.h"
-#include "support/requirements.h"
+#include "support/processes/process.h"
+#include "support/program/lock_run.h"
+#include "support/program/phrases.h"
+#include "support/runner/requirements.h"
 
 namespace redlock::test {
 namespace {

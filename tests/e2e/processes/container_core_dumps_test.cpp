@@ -6,9 +6,9 @@
 #include <string>
 
 #include "e2e/pid_namespace.h"
-#include "support/lock_run.h"
-#include "support/requirements.h"
-#include "support/temp_dir.h"
+#include "support/base/temp_dir.h"
+#include "support/program/lock_run.h"
+#include "support/runner/requirements.h"
 
 namespace redlock::test {
 namespace {
@@ -23,7 +23,7 @@ ProcessResult run_with_core_files(Launch launch, const TempDir& dir) {
       .run();
 }
 
-/// See preload/crash.cpp.
+/// See support/preload/crash.cpp.
 Launch with_crash(Launch launch, const std::string& process, const std::string& cause) {
   return launch.env("LD_PRELOAD", RR_CRASH)
       .env("RR_CRASH_IN", process)

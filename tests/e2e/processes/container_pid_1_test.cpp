@@ -10,14 +10,14 @@
 #include <vector>
 
 #include "e2e/pid_namespace.h"
-#include "support/job_log.h"
-#include "support/lock_run.h"
-#include "support/notify_stub.h"
-#include "support/process.h"
-#include "support/requirements.h"
-#include "support/temp_dir.h"
-#include "support/unprivileged.h"
-#include "support/wait.h"
+#include "support/base/temp_dir.h"
+#include "support/base/wait.h"
+#include "support/jobs/job_log.h"
+#include "support/processes/process.h"
+#include "support/processes/unprivileged.h"
+#include "support/program/lock_run.h"
+#include "support/runner/requirements.h"
+#include "support/system/notify_stub.h"
 
 namespace redlock::test {
 namespace {

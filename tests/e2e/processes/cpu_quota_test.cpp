@@ -7,14 +7,14 @@
 #include <array>
 #include <optional>
 
-#include "support/cgroups.h"
-#include "support/escaping_processes.h"
-#include "support/job_log.h"
-#include "support/lock_run.h"
-#include "support/process.h"
-#include "support/requirements.h"
-#include "support/test_size.h"
-#include "support/unprivileged.h"
+#include "support/jobs/escaping_processes.h"
+#include "support/jobs/job_log.h"
+#include "support/processes/process.h"
+#include "support/processes/unprivileged.h"
+#include "support/program/lock_run.h"
+#include "support/runner/requirements.h"
+#include "support/runner/test_size.h"
+#include "support/system/cgroups.h"
 
 namespace redlock::test {
 namespace {

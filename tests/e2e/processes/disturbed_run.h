@@ -15,10 +15,10 @@
 #include <string>
 #include <vector>
 
-#include "support/lock_run.h"
-#include "support/process.h"
-#include "support/strace.h"
-#include "support/test_size.h"
+#include "support/processes/process.h"
+#include "support/processes/strace.h"
+#include "support/program/lock_run.h"
+#include "support/runner/test_size.h"
 
 namespace redlock::test::disturbed {
 

@@ -4,8 +4,8 @@
 
 #include <filesystem>
 
-#include "support/lock_run.h"
-#include "support/phrases.h"
+#include "support/program/lock_run.h"
+#include "support/program/phrases.h"
 
 namespace redlock::test {
 namespace {

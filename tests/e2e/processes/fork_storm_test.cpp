@@ -8,9 +8,9 @@
 #include <vector>
 
 #include "e2e/processes/tracked_job.h"
-#include "support/escaping_processes.h"
-#include "support/requirements.h"
-#include "support/test_size.h"
+#include "support/jobs/escaping_processes.h"
+#include "support/runner/requirements.h"
+#include "support/runner/test_size.h"
 
 namespace redlock::test {
 namespace {

@@ -6,11 +6,11 @@
 #include <string>
 #include <vector>
 
-#include "support/cgroups.h"
-#include "support/lock_run.h"
-#include "support/process.h"
-#include "support/requirements.h"
-#include "support/terminal.h"
+#include "support/processes/process.h"
+#include "support/processes/terminal.h"
+#include "support/program/lock_run.h"
+#include "support/runner/requirements.h"
+#include "support/system/cgroups.h"
 
 namespace redlock::test {
 namespace {

@@ -9,10 +9,10 @@
 #include <map>
 #include <sstream>
 
-#include "support/lock_run.h"
-#include "support/process.h"
-#include "support/requirements.h"
-#include "support/strace.h"
+#include "support/processes/process.h"
+#include "support/processes/strace.h"
+#include "support/program/lock_run.h"
+#include "support/runner/requirements.h"
 
 namespace redlock::test {
 namespace {

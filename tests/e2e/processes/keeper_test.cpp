@@ -10,15 +10,15 @@
 
 #include "e2e/manual/cron_daemon.h"
 #include "e2e/pid_namespace.h"
-#include "support/lock_run.h"
-#include "support/notify_stub.h"
-#include "support/phrases.h"
-#include "support/process.h"
-#include "support/requirements.h"
-#include "support/sandbox.h"
-#include "support/systemd_host.h"
-#include "support/test_size.h"
-#include "support/unprivileged.h"
+#include "support/manual/sandbox.h"
+#include "support/manual/systemd_host.h"
+#include "support/processes/process.h"
+#include "support/processes/unprivileged.h"
+#include "support/program/lock_run.h"
+#include "support/program/phrases.h"
+#include "support/runner/requirements.h"
+#include "support/runner/test_size.h"
+#include "support/system/notify_stub.h"
 
 namespace redlock::test::keeper {
 namespace {

@@ -6,11 +6,11 @@
 #include <regex>
 #include <sstream>
 
-#include "support/document.h"
-#include "support/job_log.h"
-#include "support/lock_run.h"
-#include "support/phrases.h"
-#include "support/process.h"
+#include "support/jobs/job_log.h"
+#include "support/manual/document.h"
+#include "support/processes/process.h"
+#include "support/program/lock_run.h"
+#include "support/program/phrases.h"
 
 namespace redlock::test {
 namespace {

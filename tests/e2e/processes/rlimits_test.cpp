@@ -5,7 +5,7 @@
 
 #include <string>
 
-#include "support/lock_run.h"
+#include "support/program/lock_run.h"
 
 namespace redlock::test {
 namespace {

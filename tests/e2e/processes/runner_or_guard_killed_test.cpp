@@ -2,10 +2,10 @@
 #include <doctest/doctest.h>
 #include <signal.h>
 
-#include "support/escaping_processes.h"
-#include "support/job_log.h"
-#include "support/lock_run.h"
-#include "support/process.h"
+#include "support/jobs/escaping_processes.h"
+#include "support/jobs/job_log.h"
+#include "support/processes/process.h"
+#include "support/program/lock_run.h"
 
 namespace redlock::test {
 namespace {

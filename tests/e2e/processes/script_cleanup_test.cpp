@@ -6,12 +6,12 @@
 #include <string>
 #include <vector>
 
-#include "support/document.h"
-#include "support/lock_run.h"
-#include "support/process.h"
-#include "support/requirements.h"
-#include "support/test_size.h"
-#include "support/unprivileged.h"
+#include "support/manual/document.h"
+#include "support/processes/process.h"
+#include "support/processes/unprivileged.h"
+#include "support/program/lock_run.h"
+#include "support/runner/requirements.h"
+#include "support/runner/test_size.h"
 
 namespace redlock::test::script_cleanup {
 namespace {

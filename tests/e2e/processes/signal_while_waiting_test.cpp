@@ -5,9 +5,9 @@
 
 #include <string>
 
-#include "support/lock_run.h"
-#include "support/process.h"
-#include "support/requirements.h"
+#include "support/processes/process.h"
+#include "support/program/lock_run.h"
+#include "support/runner/requirements.h"
 
 namespace redlock::test {
 namespace {

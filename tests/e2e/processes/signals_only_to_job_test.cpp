@@ -8,11 +8,11 @@
 #include <memory>
 #include <set>
 
-#include "support/escaping_processes.h"
-#include "support/job_log.h"
-#include "support/lock_run.h"
-#include "support/process.h"
-#include "support/strace.h"
+#include "support/jobs/escaping_processes.h"
+#include "support/jobs/job_log.h"
+#include "support/processes/process.h"
+#include "support/processes/strace.h"
+#include "support/program/lock_run.h"
 
 namespace redlock::test {
 namespace {

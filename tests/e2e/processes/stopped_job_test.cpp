@@ -8,12 +8,12 @@
 #include <vector>
 
 #include "e2e/pid_namespace.h"
-#include "support/lock_run.h"
-#include "support/phrases.h"
-#include "support/process.h"
-#include "support/requirements.h"
-#include "support/shell_session.h"
-#include "support/test_size.h"
+#include "support/processes/process.h"
+#include "support/processes/shell_session.h"
+#include "support/program/lock_run.h"
+#include "support/program/phrases.h"
+#include "support/runner/requirements.h"
+#include "support/runner/test_size.h"
 
 namespace redlock::test::stopped_job {
 namespace {

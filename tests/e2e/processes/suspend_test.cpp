@@ -5,13 +5,13 @@
 
 #include <algorithm>
 
-#include "support/job_log.h"
-#include "support/lock_run.h"
-#include "support/process.h"
-#include "support/proxy.h"
-#include "support/requirements.h"
-#include "support/terminal.h"
-#include "support/test_size.h"
+#include "support/jobs/job_log.h"
+#include "support/network/proxy.h"
+#include "support/processes/process.h"
+#include "support/processes/terminal.h"
+#include "support/program/lock_run.h"
+#include "support/runner/requirements.h"
+#include "support/runner/test_size.h"
 
 namespace redlock::test {
 namespace {

@@ -7,12 +7,12 @@
 #include <map>
 #include <sstream>
 
-#include "support/lock_run.h"
-#include "support/phrases.h"
-#include "support/process.h"
-#include "support/strace.h"
-#include "support/terminal.h"
-#include "support/test_size.h"
+#include "support/processes/process.h"
+#include "support/processes/strace.h"
+#include "support/processes/terminal.h"
+#include "support/program/lock_run.h"
+#include "support/program/phrases.h"
+#include "support/runner/test_size.h"
 
 namespace redlock::test {
 namespace {

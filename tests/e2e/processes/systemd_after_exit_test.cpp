@@ -3,10 +3,10 @@
 
 #include <string>
 
-#include "support/lock_run.h"
-#include "support/requirements.h"
-#include "support/sandbox.h"
-#include "support/systemd_host.h"
+#include "support/manual/sandbox.h"
+#include "support/manual/systemd_host.h"
+#include "support/program/lock_run.h"
+#include "support/runner/requirements.h"
 
 namespace redlock::test {
 namespace {

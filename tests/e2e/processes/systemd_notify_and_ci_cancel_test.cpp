@@ -10,12 +10,12 @@
 #include <string>
 #include <vector>
 
-#include "support/job_log.h"
-#include "support/lock_run.h"
-#include "support/notify_stub.h"
-#include "support/phrases.h"
-#include "support/process.h"
-#include "support/temp_dir.h"
+#include "support/base/temp_dir.h"
+#include "support/jobs/job_log.h"
+#include "support/processes/process.h"
+#include "support/program/lock_run.h"
+#include "support/program/phrases.h"
+#include "support/system/notify_stub.h"
 
 namespace redlock::test {
 namespace {

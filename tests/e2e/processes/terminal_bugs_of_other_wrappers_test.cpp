@@ -5,10 +5,10 @@
 #include <algorithm>
 #include <fstream>
 
-#include "support/job_log.h"
-#include "support/phrases.h"
-#include "support/process.h"
-#include "support/shell_session.h"
+#include "support/jobs/job_log.h"
+#include "support/processes/process.h"
+#include "support/processes/shell_session.h"
+#include "support/program/phrases.h"
 
 namespace redlock::test {
 namespace {

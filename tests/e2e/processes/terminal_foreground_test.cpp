@@ -4,10 +4,10 @@
 
 #include <utility>
 
-#include "support/lock_run.h"
-#include "support/process.h"
-#include "support/strace.h"
-#include "support/terminal.h"
+#include "support/processes/process.h"
+#include "support/processes/strace.h"
+#include "support/processes/terminal.h"
+#include "support/program/lock_run.h"
 
 namespace redlock::test {
 namespace {

@@ -2,10 +2,10 @@
 #include <doctest/doctest.h>
 #include <signal.h>
 
-#include "support/job_log.h"
-#include "support/phrases.h"
-#include "support/process.h"
-#include "support/shell_session.h"
+#include "support/jobs/job_log.h"
+#include "support/processes/process.h"
+#include "support/processes/shell_session.h"
+#include "support/program/phrases.h"
 
 namespace redlock::test {
 namespace {

@@ -2,8 +2,8 @@
 #include <doctest/doctest.h>
 #include <signal.h>
 
-#include "support/process.h"
-#include "support/shell_session.h"
+#include "support/processes/process.h"
+#include "support/processes/shell_session.h"
 
 namespace redlock::test {
 namespace {

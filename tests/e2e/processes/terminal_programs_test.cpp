@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
-#include "support/process.h"
-#include "support/shell_session.h"
+#include "support/processes/process.h"
+#include "support/processes/shell_session.h"
 
 namespace redlock::test {
 namespace {

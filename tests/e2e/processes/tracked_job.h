@@ -12,10 +12,10 @@
 #include <utility>
 #include <vector>
 
-#include "support/job_log.h"
-#include "support/lock_run.h"
-#include "support/process.h"
-#include "support/unprivileged.h"
+#include "support/jobs/job_log.h"
+#include "support/processes/process.h"
+#include "support/processes/unprivileged.h"
+#include "support/program/lock_run.h"
 
 namespace redlock::test {
 

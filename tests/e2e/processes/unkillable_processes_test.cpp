@@ -8,15 +8,15 @@
 #include <optional>
 #include <string>
 
-#include "support/cgroups.h"
-#include "support/frozen_disk.h"
-#include "support/hung_mount.h"
-#include "support/job_log.h"
-#include "support/lock_run.h"
-#include "support/phrases.h"
-#include "support/process.h"
-#include "support/requirements.h"
-#include "support/wait.h"
+#include "support/base/wait.h"
+#include "support/jobs/job_log.h"
+#include "support/processes/process.h"
+#include "support/program/lock_run.h"
+#include "support/program/phrases.h"
+#include "support/runner/requirements.h"
+#include "support/system/cgroups.h"
+#include "support/system/frozen_disk.h"
+#include "support/system/hung_mount.h"
 
 namespace redlock::test {
 namespace {

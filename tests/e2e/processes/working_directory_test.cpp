@@ -6,9 +6,9 @@
 #include <utility>
 #include <vector>
 
-#include "support/lock_run.h"
-#include "support/requirements.h"
-#include "support/unprivileged.h"
+#include "support/processes/unprivileged.h"
+#include "support/program/lock_run.h"
+#include "support/runner/requirements.h"
 
 namespace redlock::test {
 namespace {

@@ -15,12 +15,12 @@
 #include "schedule/syntax.h"
 #include "schedule/timetable.h"
 #include "schedule/zone_name.h"
-#include "support/lock_run.h"
-#include "support/requirements.h"
-#include "support/seed.h"
-#include "support/test_size.h"
-#include "support/text.h"
-#include "support/wall_time.h"
+#include "support/base/text.h"
+#include "support/base/wall_time.h"
+#include "support/program/lock_run.h"
+#include "support/runner/requirements.h"
+#include "support/runner/seed.h"
+#include "support/runner/test_size.h"
 #include "unit/schedule/civil_time.h"
 
 namespace redlock::test::systemd_calendar {

@@ -14,9 +14,9 @@
 #include <vector>
 
 #include "schedule/cron.h"
-#include "support/launch.h"
-#include "support/requirements.h"
-#include "support/test_size.h"
+#include "support/processes/launch.h"
+#include "support/runner/requirements.h"
+#include "support/runner/test_size.h"
 
 namespace redlock::test {
 namespace {
@@ -101,7 +101,7 @@ TEST_CASE("the cron matcher agrees with croniter") {
     sample = generator.sample();
     input += fmt::format("{} {}\n", sample.start, sample.text);
   }
-  const ProcessResult result = Launch({RR_SOURCE_DIR "/tests/clients/croniter-next"})
+  const ProcessResult result = Launch({RR_SOURCE_DIR "/tests/support/clients/croniter-next"})
                                    .stdin_text(input)
                                    .run(std::chrono::minutes(2));
   REQUIRE_MESSAGE(result.termination == exit_with(0), result.err);

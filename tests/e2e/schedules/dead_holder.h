@@ -8,8 +8,8 @@
 
 #include "e2e/once_job.h"
 #include "e2e/virtual_time.h"
-#include "support/process.h"
-#include "support/quorum.h"
+#include "support/processes/process.h"
+#include "support/servers/quorum.h"
 
 namespace redlock::test {
 

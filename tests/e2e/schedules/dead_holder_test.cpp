@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "support/phrases.h"
-#include "support/terminal.h"
+#include "support/processes/terminal.h"
+#include "support/program/phrases.h"
 
 namespace redlock::test::dead_holder {
 namespace {

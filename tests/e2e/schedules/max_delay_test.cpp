@@ -9,12 +9,12 @@
 
 #include "e2e/once_job.h"
 #include "e2e/virtual_time.h"
-#include "support/cluster.h"
-#include "support/phrases.h"
-#include "support/proxy.h"
-#include "support/quorum.h"
-#include "support/sentinel_group.h"
-#include "support/strace.h"
+#include "support/network/proxy.h"
+#include "support/processes/strace.h"
+#include "support/program/phrases.h"
+#include "support/servers/cluster.h"
+#include "support/servers/quorum.h"
+#include "support/servers/sentinel_group.h"
 
 namespace redlock::test::max_delay {
 namespace {

@@ -11,10 +11,10 @@
 #include "store/keys.h"
 #include "store/lease_scripts.h"
 #include "store/token.h"
-#include "support/phrases.h"
-#include "support/quorum.h"
-#include "support/test_size.h"
-#include "support/wall_time.h"
+#include "support/base/wall_time.h"
+#include "support/program/phrases.h"
+#include "support/runner/test_size.h"
+#include "support/servers/quorum.h"
 
 namespace redlock::test::archive {
 namespace {

@@ -9,9 +9,9 @@
 
 #include "e2e/once_job.h"
 #include "store/keys.h"
-#include "support/phrases.h"
-#include "support/process.h"
-#include "support/quorum.h"
+#include "support/processes/process.h"
+#include "support/program/phrases.h"
+#include "support/servers/quorum.h"
 
 namespace redlock::test {
 namespace {

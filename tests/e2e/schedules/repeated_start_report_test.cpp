@@ -7,8 +7,8 @@
 
 #include "e2e/once_job.h"
 #include "e2e/virtual_time.h"
-#include "support/quorum.h"
-#include "support/terminal.h"
+#include "support/processes/terminal.h"
+#include "support/servers/quorum.h"
 
 namespace redlock::test::repeated_start {
 namespace {

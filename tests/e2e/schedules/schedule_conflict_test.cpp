@@ -8,8 +8,8 @@
 
 #include "e2e/once_job.h"
 #include "e2e/virtual_time.h"
-#include "support/phrases.h"
-#include "support/quorum.h"
+#include "support/program/phrases.h"
+#include "support/servers/quorum.h"
 
 namespace redlock::test::schedule_conflict {
 namespace {

@@ -8,9 +8,9 @@
 #include <vector>
 
 #include "e2e/once_job.h"
-#include "support/process.h"
-#include "support/shell_session.h"
-#include "support/test_size.h"
+#include "support/processes/process.h"
+#include "support/processes/shell_session.h"
+#include "support/runner/test_size.h"
 
 namespace redlock::test::stopped_attempts {
 namespace {

@@ -11,9 +11,9 @@
 #include <string>
 #include <vector>
 
-#include "support/lock_run.h"
-#include "support/node_driver.h"
-#include "support/temp_dir.h"
+#include "support/base/temp_dir.h"
+#include "support/drivers/node_driver.h"
+#include "support/program/lock_run.h"
 
 namespace redlock::test {
 namespace {

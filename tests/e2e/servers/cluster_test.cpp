@@ -7,10 +7,10 @@
 #include <vector>
 
 #include "e2e/repeated_break.h"
-#include "support/cluster.h"
-#include "support/job_log.h"
-#include "support/lock_run.h"
-#include "support/test_size.h"
+#include "support/jobs/job_log.h"
+#include "support/program/lock_run.h"
+#include "support/runner/test_size.h"
+#include "support/servers/cluster.h"
 
 namespace redlock::test {
 namespace {

@@ -7,7 +7,7 @@
 
 #include "e2e/once_job.h"
 #include "e2e/virtual_time.h"
-#include "support/phrases.h"
+#include "support/program/phrases.h"
 
 namespace redlock::test::stored_text {
 namespace {

@@ -6,7 +6,7 @@
 
 #include "base/text.h"
 #include "e2e/once_job.h"
-#include "support/text.h"
+#include "support/base/text.h"
 
 namespace redlock::test::denied_keys {
 namespace {

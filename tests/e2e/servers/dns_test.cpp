@@ -9,10 +9,10 @@
 #include <string>
 #include <vector>
 
-#include "support/lock_run.h"
-#include "support/process.h"
-#include "support/requirements.h"
-#include "support/sentinel_group.h"
+#include "support/processes/process.h"
+#include "support/program/lock_run.h"
+#include "support/runner/requirements.h"
+#include "support/servers/sentinel_group.h"
 
 namespace redlock::test {
 namespace {

@@ -7,9 +7,9 @@
 #include <vector>
 
 #include "e2e/once_job.h"
-#include "support/gateway.h"
-#include "support/phrases.h"
-#include "support/text.h"
+#include "support/base/text.h"
+#include "support/program/phrases.h"
+#include "support/servers/gateway.h"
 
 namespace redlock::test::compatible_servers {
 namespace {

@@ -10,9 +10,9 @@
 #include "e2e/once_job.h"
 #include "e2e/repeated_break.h"
 #include "store/lease_scripts.h"
-#include "support/script_host.h"
-#include "support/test_size.h"
-#include "support/wall_time.h"
+#include "support/base/wall_time.h"
+#include "support/runner/test_size.h"
+#include "support/servers/script_host.h"
 
 namespace redlock::test::portable_scripts {
 namespace {

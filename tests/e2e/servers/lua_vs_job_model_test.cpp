@@ -13,10 +13,10 @@
 #include <string>
 
 #include "store/lease_scripts.h"
-#include "support/redis_server.h"
-#include "support/seed.h"
-#include "support/test_size.h"
-#include "support/wall_time.h"
+#include "support/base/wall_time.h"
+#include "support/runner/seed.h"
+#include "support/runner/test_size.h"
+#include "support/servers/redis_server.h"
 
 namespace redlock::test::stored_job {
 namespace {

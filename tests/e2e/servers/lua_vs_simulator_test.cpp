@@ -23,9 +23,9 @@
 #include "store/lease_scripts.h"
 #include "store/occurrences.h"
 #include "store/pause.h"
-#include "support/redis_server.h"
-#include "support/test_size.h"
-#include "support/wall_time.h"
+#include "support/base/wall_time.h"
+#include "support/runner/test_size.h"
+#include "support/servers/redis_server.h"
 
 namespace redlock::test::redis_model {
 namespace {

@@ -4,8 +4,8 @@
 #include <string>
 #include <vector>
 
-#include "support/lock_run.h"
-#include "support/node_driver.h"
+#include "support/drivers/node_driver.h"
+#include "support/program/lock_run.h"
 
 namespace redlock::test {
 namespace {

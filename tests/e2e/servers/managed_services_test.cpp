@@ -7,10 +7,10 @@
 #include <string>
 #include <vector>
 
-#include "support/gateway.h"
-#include "support/lock_run.h"
-#include "support/temp_dir.h"
-#include "support/text.h"
+#include "support/base/temp_dir.h"
+#include "support/base/text.h"
+#include "support/program/lock_run.h"
+#include "support/servers/gateway.h"
 
 namespace redlock::test {
 namespace {

@@ -4,10 +4,10 @@
 #include <atomic>
 #include <string>
 
-#include "support/gateway.h"
-#include "support/lock_run.h"
-#include "support/quorum.h"
-#include "support/sentinel_group.h"
+#include "support/program/lock_run.h"
+#include "support/servers/gateway.h"
+#include "support/servers/quorum.h"
+#include "support/servers/sentinel_group.h"
 
 namespace redlock::test {
 namespace {

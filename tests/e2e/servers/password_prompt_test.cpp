@@ -6,10 +6,10 @@
 #include <fstream>
 #include <string>
 
-#include "support/document.h"
-#include "support/lock_run.h"
-#include "support/process.h"
-#include "support/shell_session.h"
+#include "support/manual/document.h"
+#include "support/processes/process.h"
+#include "support/processes/shell_session.h"
+#include "support/program/lock_run.h"
 
 namespace redlock::test::password_prompt {
 namespace {

@@ -6,10 +6,10 @@
 #include <string>
 #include <vector>
 
-#include "support/lock_run.h"
-#include "support/process.h"
-#include "support/requirements.h"
-#include "support/unprivileged.h"
+#include "support/processes/process.h"
+#include "support/processes/unprivileged.h"
+#include "support/program/lock_run.h"
+#include "support/runner/requirements.h"
 
 namespace redlock::test {
 namespace {

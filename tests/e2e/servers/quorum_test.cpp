@@ -3,12 +3,12 @@
 
 #include <algorithm>
 
-#include "support/job_log.h"
-#include "support/lock_run.h"
-#include "support/phrases.h"
-#include "support/proxy.h"
-#include "support/quorum.h"
-#include "support/quorum_job.h"
+#include "support/jobs/job_log.h"
+#include "support/jobs/quorum_job.h"
+#include "support/network/proxy.h"
+#include "support/program/lock_run.h"
+#include "support/program/phrases.h"
+#include "support/servers/quorum.h"
 
 namespace redlock::test {
 namespace {

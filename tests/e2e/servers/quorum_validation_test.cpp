@@ -3,9 +3,9 @@
 
 #include <algorithm>
 
-#include "support/lock_run.h"
-#include "support/quorum.h"
-#include "support/quorum_job.h"
+#include "support/jobs/quorum_job.h"
+#include "support/program/lock_run.h"
+#include "support/servers/quorum.h"
 
 namespace redlock::test {
 namespace {

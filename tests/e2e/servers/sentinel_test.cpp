@@ -4,9 +4,9 @@
 #include <string>
 #include <vector>
 
-#include "support/lock_run.h"
-#include "support/process.h"
-#include "support/sentinel_group.h"
+#include "support/processes/process.h"
+#include "support/program/lock_run.h"
+#include "support/servers/sentinel_group.h"
 
 namespace redlock::test {
 namespace {

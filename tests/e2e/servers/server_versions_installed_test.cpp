@@ -4,9 +4,9 @@
 
 #include <string>
 
-#include "support/launch.h"
-#include "support/skip.h"
-#include "support/temp_dir.h"
+#include "support/base/temp_dir.h"
+#include "support/processes/launch.h"
+#include "support/runner/skip.h"
 
 namespace redlock::test {
 namespace {

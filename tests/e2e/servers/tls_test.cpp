@@ -7,11 +7,11 @@
 #include <string>
 #include <vector>
 
-#include "support/certificates.h"
-#include "support/lock_run.h"
-#include "support/proxy.h"
-#include "support/requirements.h"
-#include "support/strace.h"
+#include "support/network/proxy.h"
+#include "support/processes/strace.h"
+#include "support/program/lock_run.h"
+#include "support/runner/requirements.h"
+#include "support/servers/certificates.h"
 
 namespace redlock::test {
 namespace {

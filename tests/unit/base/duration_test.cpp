@@ -8,7 +8,7 @@
 
 #include "base/duration.h"
 #include "base/text.h"
-#include "support/seed.h"
+#include "support/runner/seed.h"
 
 namespace redlock {
 namespace {

@@ -16,8 +16,8 @@
 
 #include "base/log.h"
 #include "base/unique_fd.h"
-#include "support/forked.h"
-#include "support/terminal.h"
+#include "support/processes/forked.h"
+#include "support/processes/terminal.h"
 
 namespace redlock {
 namespace {

@@ -11,7 +11,7 @@
 #include "base/result.h"
 #include "base/strong.h"
 #include "base/unique_fd.h"
-#include "support/forked.h"
+#include "support/processes/forked.h"
 
 namespace redlock {
 namespace {

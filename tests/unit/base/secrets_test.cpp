@@ -9,7 +9,7 @@
 
 #include "base/printable.h"
 #include "base/secrets.h"
-#include "support/seed.h"
+#include "support/runner/seed.h"
 
 namespace redlock {
 namespace {

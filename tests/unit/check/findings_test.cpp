@@ -8,8 +8,8 @@
 
 #include "check/findings.h"
 #include "check/outage_tolerance.h"
-#include "support/text.h"
-#include "support/wall_time.h"
+#include "support/base/text.h"
+#include "support/base/wall_time.h"
 
 namespace redlock::check {
 namespace {

@@ -9,9 +9,9 @@
 #include "base/text.h"
 #include "cli/options.h"
 #include "cli/presets.h"
-#include "support/phrases.h"
-#include "support/temp_dir.h"
-#include "support/text.h"
+#include "support/base/temp_dir.h"
+#include "support/base/text.h"
+#include "support/program/phrases.h"
 #include "unit/cli/option_driver.h"
 
 namespace redlock::cli {

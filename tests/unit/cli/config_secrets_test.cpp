@@ -8,9 +8,9 @@
 #include <vector>
 
 #include "cli/option_table.h"
-#include "support/seed.h"
-#include "support/temp_dir.h"
-#include "support/test_size.h"
+#include "support/base/temp_dir.h"
+#include "support/runner/seed.h"
+#include "support/runner/test_size.h"
 #include "unit/cli/option_driver.h"
 
 namespace redlock::cli {

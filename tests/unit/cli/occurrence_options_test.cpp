@@ -5,8 +5,8 @@
 #include <vector>
 
 #include "cli/settings.h"
-#include "support/text.h"
-#include "support/wall_time.h"
+#include "support/base/text.h"
+#include "support/base/wall_time.h"
 #include "unit/cli/option_driver.h"
 
 namespace redlock::cli {

@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "cli/options.h"
-#include "support/phrases.h"
-#include "support/text.h"
+#include "support/base/text.h"
+#include "support/program/phrases.h"
 #include "unit/cli/option_driver.h"
 
 namespace redlock::cli {

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "cli/options.h"
-#include "support/text.h"
+#include "support/base/text.h"
 #include "unit/cli/option_driver.h"
 
 namespace redlock::cli {

@@ -4,8 +4,8 @@
 #include <variant>
 
 #include "cli/options.h"
-#include "support/temp_dir.h"
-#include "support/text.h"
+#include "support/base/temp_dir.h"
+#include "support/base/text.h"
 #include "unit/cli/option_driver.h"
 
 namespace redlock::cli::timing_options {

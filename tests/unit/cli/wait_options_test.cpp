@@ -10,9 +10,9 @@
 
 #include "base/duration.h"
 #include "cli/settings.h"
-#include "support/lease_driver.h"
-#include "support/test_size.h"
-#include "support/wall_time.h"
+#include "support/base/wall_time.h"
+#include "support/drivers/lease_driver.h"
+#include "support/runner/test_size.h"
 #include "unit/cli/option_driver.h"
 
 namespace redlock::cli::wait_options {

@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
-#include "support/full_listener.h"
-#include "support/redis_server.h"
+#include "support/network/full_listener.h"
+#include "support/servers/redis_server.h"
 #include "unit/client/granting_server.h"
 
 namespace redlock::test {

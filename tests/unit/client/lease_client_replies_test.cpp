@@ -8,8 +8,8 @@
 #include "redis/errors.h"
 #include "redis/reply.h"
 #include "store/lease_replies.h"
-#include "support/fake_redis.h"
-#include "support/node_driver.h"
+#include "support/drivers/node_driver.h"
+#include "support/servers/fake_redis.h"
 
 namespace redlock::test {
 namespace {

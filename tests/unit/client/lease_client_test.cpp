@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "support/full_listener.h"
+#include "support/network/full_listener.h"
 #include "unit/client/granting_server.h"
 
 namespace redlock::test {

@@ -5,8 +5,8 @@
 
 #include <cstdint>
 
-#include "support/lease_driver.h"
-#include "support/ms.h"
+#include "support/base/ms.h"
+#include "support/drivers/lease_driver.h"
 
 namespace redlock::test {
 namespace {

@@ -1,5 +1,5 @@
 // Healing: the key is set on a server that lost it or never had it, but only when that is safe.
-#include "support/lease_driver.h"
+#include "support/drivers/lease_driver.h"
 
 namespace redlock::test {
 namespace {

@@ -3,7 +3,7 @@
 
 #include <csignal>
 
-#include "support/supervision_driver.h"
+#include "support/drivers/supervision_driver.h"
 
 namespace redlock::core {
 namespace {

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "support/lease_driver.h"
+#include "support/drivers/lease_driver.h"
 
 namespace redlock::test {
 namespace {

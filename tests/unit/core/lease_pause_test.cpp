@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "support/lease_driver.h"
+#include "support/drivers/lease_driver.h"
 
 namespace redlock::test {
 namespace {

@@ -1,5 +1,5 @@
 // Voting on several servers: quorums, stragglers and invalid server lists.
-#include "support/lease_driver.h"
+#include "support/drivers/lease_driver.h"
 
 namespace redlock::test {
 namespace {

@@ -1,4 +1,4 @@
-#include "support/lease_driver.h"
+#include "support/drivers/lease_driver.h"
 
 namespace redlock::test {
 namespace {

@@ -2,7 +2,7 @@
 #include <functional>
 #include <set>
 
-#include "support/lease_driver.h"
+#include "support/drivers/lease_driver.h"
 
 namespace redlock::test {
 namespace {

@@ -1,7 +1,7 @@
 // The wait queue: joining, notifications, fallback polling and leaving.
 #include <doctest/doctest.h>
 
-#include "support/lease_driver.h"
+#include "support/drivers/lease_driver.h"
 
 namespace redlock::core {
 namespace {

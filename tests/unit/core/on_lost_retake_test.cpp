@@ -1,5 +1,5 @@
 // --on-lost retake: a key lost during a lease is reacquired unless there is another holder.
-#include "support/lease_driver.h"
+#include "support/drivers/lease_driver.h"
 
 namespace redlock::test {
 namespace {

@@ -1,7 +1,7 @@
 // --on-lost warn: COMMAND keeps running when its lease is lost.
 #include <doctest/doctest.h>
 
-#include "support/supervision_driver.h"
+#include "support/drivers/supervision_driver.h"
 
 namespace redlock::core {
 namespace {

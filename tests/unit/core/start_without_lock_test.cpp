@@ -1,7 +1,7 @@
 // --on-error run after a holder that has just gone: COMMAND starts without the lock in an outage,
 // but not while the lock is changing hands, even if a minority of the servers is silent.
 #include "core/supervision.h"
-#include "support/lease_driver.h"
+#include "support/drivers/lease_driver.h"
 
 namespace redlock::test::start_without_lock {
 namespace {

@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "core/stop_sequence.h"
-#include "support/supervision_driver.h"
+#include "support/drivers/supervision_driver.h"
 
 namespace redlock::core {
 namespace {

@@ -5,7 +5,7 @@
 #include <utility>
 #include <vector>
 
-#include "support/supervision_driver.h"
+#include "support/drivers/supervision_driver.h"
 
 namespace redlock::core::stopped_job {
 namespace {

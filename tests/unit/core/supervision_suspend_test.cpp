@@ -3,8 +3,8 @@
 #include <signal.h>
 
 #include "core/supervision.h"
-#include "support/lease_driver.h"
-#include "support/supervision_driver.h"
+#include "support/drivers/lease_driver.h"
+#include "support/drivers/supervision_driver.h"
 
 namespace redlock::core {
 namespace {

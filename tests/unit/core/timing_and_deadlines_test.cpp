@@ -8,8 +8,8 @@
 #include "core/deadlines.h"
 #include "core/random_delay.h"
 #include "core/timing_limits.h"
-#include "support/ms.h"
-#include "support/seed.h"
+#include "support/base/ms.h"
+#include "support/runner/seed.h"
 
 namespace redlock::core {
 namespace {

@@ -14,10 +14,10 @@
 
 #include "guard/enforcer.h"
 #include "os/clock.h"
-#include "support/forked.h"
-#include "support/process.h"
-#include "support/requirements.h"
-#include "support/wait.h"
+#include "support/base/wait.h"
+#include "support/processes/forked.h"
+#include "support/processes/process.h"
+#include "support/runner/requirements.h"
 
 namespace redlock::guard {
 namespace {

@@ -4,7 +4,7 @@
 #include <memory>
 
 #include "job/acknowledgment.h"
-#include "support/wall_time.h"
+#include "support/base/wall_time.h"
 #include "unit/job/nightly_job.h"
 
 namespace redlock::job::nightly {

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "job/job_state.h"
-#include "support/wall_time.h"
+#include "support/base/wall_time.h"
 #include "unit/job/nightly_job.h"
 
 namespace redlock::job::nightly {

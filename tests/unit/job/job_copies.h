@@ -5,7 +5,7 @@
 #include <string>
 
 #include "job/merge.h"
-#include "support/wall_time.h"
+#include "support/base/wall_time.h"
 
 namespace redlock::test {
 

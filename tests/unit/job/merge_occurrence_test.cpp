@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "inspect/job_text.h"
-#include "support/wall_time.h"
+#include "support/base/wall_time.h"
 #include "unit/job/job_copies.h"
 
 namespace redlock::job {

@@ -10,9 +10,9 @@
 #include <string>
 #include <vector>
 
-#include "support/seed.h"
-#include "support/test_size.h"
-#include "support/wall_time.h"
+#include "support/base/wall_time.h"
+#include "support/runner/seed.h"
+#include "support/runner/test_size.h"
 #include "unit/job/stored_job.h"
 
 namespace redlock::job::merge_property {

@@ -12,7 +12,7 @@
 #include "schedule/cron.h"
 #include "schedule/occurrence.h"
 #include "schedule/zone_name.h"
-#include "support/wall_time.h"
+#include "support/base/wall_time.h"
 #include "unit/job/stored_job.h"
 #include "unit/job/stored_pause.h"
 

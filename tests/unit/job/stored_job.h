@@ -16,7 +16,7 @@
 #include <string>
 #include <vector>
 
-#include "support/wall_time.h"
+#include "support/base/wall_time.h"
 #include "unit/job/job_copies.h"
 
 namespace redlock::test {

@@ -8,7 +8,7 @@
 
 #include "admin/pause.h"
 #include "job/acknowledgment.h"
-#include "support/wall_time.h"
+#include "support/base/wall_time.h"
 #include "unit/job/stored_job.h"
 
 namespace redlock::test {

@@ -11,7 +11,7 @@
 
 #include "base/unique_fd.h"
 #include "os/cgroup.h"
-#include "support/temp_dir.h"
+#include "support/base/temp_dir.h"
 
 namespace redlock::os {
 namespace {

@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #include "os/child_process.h"
-#include "support/seccomp.h"
+#include "support/system/seccomp.h"
 
 namespace redlock::os {
 namespace {

@@ -8,8 +8,8 @@
 
 #include "os/clock.h"
 #include "os/entropy.h"
-#include "support/wait.h"
-#include "support/wall_time.h"
+#include "support/base/wait.h"
+#include "support/base/wall_time.h"
 
 namespace redlock::os {
 namespace {

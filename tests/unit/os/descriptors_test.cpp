@@ -9,8 +9,8 @@
 
 #include "base/unique_fd.h"
 #include "os/descriptors.h"
-#include "support/forked.h"
-#include "support/temp_dir.h"
+#include "support/base/temp_dir.h"
+#include "support/processes/forked.h"
 
 namespace redlock::os {
 namespace {

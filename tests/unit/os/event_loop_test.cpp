@@ -14,7 +14,7 @@
 #include "base/unique_fd.h"
 #include "os/clock.h"
 #include "os/event_loop.h"
-#include "support/forked.h"
+#include "support/processes/forked.h"
 
 namespace redlock::os {
 namespace {

@@ -5,7 +5,7 @@
 #include <string>
 
 #include "os/own_cgroup.h"
-#include "support/temp_dir.h"
+#include "support/base/temp_dir.h"
 
 namespace redlock::os {
 namespace {

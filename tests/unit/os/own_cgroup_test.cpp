@@ -7,8 +7,8 @@
 #include <string>
 
 #include "os/own_cgroup.h"
-#include "support/skip.h"
-#include "support/temp_dir.h"
+#include "support/base/temp_dir.h"
+#include "support/runner/skip.h"
 
 namespace redlock::os {
 namespace {

@@ -3,8 +3,8 @@
 #include <unistd.h>
 
 #include "os/clock.h"
-#include "support/forked.h"
-#include "support/process.h"
+#include "support/processes/forked.h"
+#include "support/processes/process.h"
 #include "unit/os/tree_helpers.h"
 
 namespace redlock::os {

@@ -9,10 +9,10 @@
 #include <set>
 #include <string>
 
-#include "support/forked.h"
-#include "support/process.h"
-#include "support/requirements.h"
-#include "support/temp_dir.h"
+#include "support/base/temp_dir.h"
+#include "support/processes/forked.h"
+#include "support/processes/process.h"
+#include "support/runner/requirements.h"
 #include "unit/os/tree_helpers.h"
 
 namespace redlock::os {

@@ -16,9 +16,9 @@
 
 #include "os/procfs.h"
 #include "os/signals.h"
-#include "support/forked.h"
-#include "support/temp_dir.h"
-#include "support/wait.h"
+#include "support/base/temp_dir.h"
+#include "support/base/wait.h"
+#include "support/processes/forked.h"
 #include "unit/os/tree_helpers.h"
 
 namespace redlock::os {

@@ -11,8 +11,8 @@
 #include <string>
 
 #include "os/signals.h"
-#include "support/forked.h"
-#include "support/temp_dir.h"
+#include "support/base/temp_dir.h"
+#include "support/processes/forked.h"
 
 namespace redlock::os {
 namespace {

@@ -19,10 +19,10 @@
 #include "os/clock.h"
 #include "os/signals.h"
 #include "os/spawn.h"
-#include "support/forked.h"
-#include "support/process.h"
-#include "support/requirements.h"
-#include "support/temp_dir.h"
+#include "support/base/temp_dir.h"
+#include "support/processes/forked.h"
+#include "support/processes/process.h"
+#include "support/runner/requirements.h"
 
 namespace redlock::os {
 namespace {

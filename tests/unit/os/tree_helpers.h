@@ -15,7 +15,7 @@
 
 #include "os/process_tree.h"
 #include "os/tree_signaler.h"
-#include "support/wait.h"
+#include "support/base/wait.h"
 
 namespace redlock::os {
 

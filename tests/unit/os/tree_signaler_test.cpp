@@ -11,9 +11,9 @@
 
 #include "os/process_tree.h"
 #include "os/tree_signaler.h"
-#include "support/forked.h"
-#include "support/process.h"
-#include "support/wait.h"
+#include "support/base/wait.h"
+#include "support/processes/forked.h"
+#include "support/processes/process.h"
 #include "unit/os/tree_helpers.h"
 
 namespace redlock::os {

@@ -4,8 +4,8 @@
 #include <vector>
 
 #include "redis/cluster_routing.h"
-#include "support/fake_redis.h"
-#include "support/node_driver.h"
+#include "support/drivers/node_driver.h"
+#include "support/servers/fake_redis.h"
 
 namespace redlock::redis {
 namespace {

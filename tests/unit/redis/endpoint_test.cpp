@@ -5,7 +5,7 @@
 
 #include "base/unique_fd.h"
 #include "redis/endpoint.h"
-#include "support/requirements.h"
+#include "support/runner/requirements.h"
 
 namespace redlock::redis {
 namespace {

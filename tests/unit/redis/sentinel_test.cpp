@@ -4,8 +4,8 @@
 #include <string>
 #include <vector>
 
-#include "support/fake_redis.h"
-#include "support/node_driver.h"
+#include "support/drivers/node_driver.h"
+#include "support/servers/fake_redis.h"
 
 namespace redlock::redis {
 namespace {

@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "redis/url.h"
-#include "support/text.h"
+#include "support/base/text.h"
 
 namespace redlock::redis {
 namespace {

@@ -4,7 +4,7 @@
 
 #include <cerrno>
 
-#include "support/text.h"
+#include "support/base/text.h"
 
 namespace redlock::report {
 namespace {

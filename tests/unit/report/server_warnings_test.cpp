@@ -1,8 +1,8 @@
 #include "report/server_warnings.h"
 
 #include "render/format.h"
-#include "support/lease_driver.h"
-#include "support/text.h"
+#include "support/base/text.h"
+#include "support/drivers/lease_driver.h"
 
 namespace redlock::test {
 namespace {

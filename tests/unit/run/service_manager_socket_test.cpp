@@ -6,8 +6,8 @@
 
 #include <string>
 
-#include "support/notify_stub.h"
-#include "support/wait.h"
+#include "support/base/wait.h"
+#include "support/system/notify_stub.h"
 
 namespace redlock::run {
 namespace {

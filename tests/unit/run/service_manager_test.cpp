@@ -11,9 +11,9 @@
 #include <utility>
 #include <vector>
 
-#include "support/lease_driver.h"
-#include "support/notify_stub.h"
-#include "support/text.h"
+#include "support/base/text.h"
+#include "support/drivers/lease_driver.h"
+#include "support/system/notify_stub.h"
 
 namespace redlock::test {
 namespace {

@@ -10,8 +10,8 @@
 #include "schedule/occurrence.h"
 #include "schedule/syntax.h"
 #include "schedule/zone_name.h"
-#include "support/text.h"
-#include "support/wall_time.h"
+#include "support/base/text.h"
+#include "support/base/wall_time.h"
 #include "unit/schedule/civil_time.h"
 
 namespace redlock::schedule::calendar_test {

@@ -6,7 +6,7 @@
 
 #include "schedule/cron.h"
 #include "schedule/syntax.h"
-#include "support/text.h"
+#include "support/base/text.h"
 #include "unit/schedule/civil_time.h"
 
 namespace redlock::schedule {

@@ -6,7 +6,7 @@
 
 #include "schedule/day_fields.h"
 #include "schedule/syntax.h"
-#include "support/wall_time.h"
+#include "support/base/wall_time.h"
 #include "unit/schedule/civil_time.h"
 
 namespace redlock::schedule::day_fields_test {

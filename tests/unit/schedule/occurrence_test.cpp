@@ -14,8 +14,8 @@
 #include "schedule/cron.h"
 #include "schedule/occurrence.h"
 #include "schedule/time_zone.h"
-#include "support/test_size.h"
-#include "support/wall_time.h"
+#include "support/base/wall_time.h"
+#include "support/runner/test_size.h"
 #include "unit/schedule/civil_time.h"
 
 namespace redlock::schedule {

@@ -11,9 +11,9 @@
 
 #include "schedule/time_zone.h"
 #include "schedule/zone_name.h"
-#include "support/temp_dir.h"
-#include "support/text.h"
-#include "support/wall_time.h"
+#include "support/base/temp_dir.h"
+#include "support/base/text.h"
+#include "support/base/wall_time.h"
 #include "unit/schedule/civil_time.h"
 
 namespace redlock::schedule {

@@ -11,7 +11,7 @@
 #include "schedule/time_zone.h"
 #include "schedule/timetable.h"
 #include "schedule/zone_name.h"
-#include "support/wall_time.h"
+#include "support/base/wall_time.h"
 #include "unit/schedule/civil_time.h"
 
 namespace redlock::schedule::timetable_test {

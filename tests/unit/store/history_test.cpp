@@ -3,7 +3,7 @@
 #include <string>
 
 #include "store/history.h"
-#include "support/wall_time.h"
+#include "support/base/wall_time.h"
 
 namespace redlock::store {
 namespace {

@@ -5,7 +5,7 @@
 
 #include "store/keys.h"
 #include "store/token.h"
-#include "support/wall_time.h"
+#include "support/base/wall_time.h"
 
 namespace redlock::store {
 namespace {

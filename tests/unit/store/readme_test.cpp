@@ -15,8 +15,8 @@
 #include "store/lock_status.h"
 #include "store/occurrences.h"
 #include "store/pause.h"
-#include "support/document.h"
-#include "support/wall_time.h"
+#include "support/base/wall_time.h"
+#include "support/manual/document.h"
 
 namespace redlock::store::readme {
 namespace {

@@ -2,7 +2,7 @@
 #include <doctest/doctest.h>
 
 #include "store/schedule_marks.h"
-#include "support/wall_time.h"
+#include "support/base/wall_time.h"
 
 namespace redlock::store {
 namespace {

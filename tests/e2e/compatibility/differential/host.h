@@ -10,7 +10,7 @@
 #include "base/text.h"
 #include "e2e/compatibility/differential/observation.h"
 #include "e2e/compatibility/differential/stored_jobs.h"
-#include "support/quorum.h"
+#include "support/servers/quorum.h"
 
 namespace redlock::test::differential {
 

@@ -10,8 +10,8 @@
 #include <string>
 
 #include "e2e/compatibility/differential/scenario.h"
-#include "support/launch.h"
-#include "support/text.h"
+#include "support/base/text.h"
+#include "support/processes/launch.h"
 
 namespace redlock::test::differential {
 

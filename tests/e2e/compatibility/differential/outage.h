@@ -4,7 +4,7 @@
 #include <cstddef>
 #include <string>
 
-#include "support/wait.h"
+#include "support/base/wait.h"
 
 namespace redlock::test::differential {
 

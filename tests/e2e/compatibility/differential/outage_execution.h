@@ -13,7 +13,7 @@
 #include "e2e/compatibility/differential/host.h"
 #include "e2e/compatibility/differential/server_link.h"
 #include "e2e/compatibility/differential/verdict.h"
-#include "support/process.h"
+#include "support/processes/process.h"
 
 namespace redlock::test::differential {
 

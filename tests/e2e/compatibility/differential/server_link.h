@@ -11,7 +11,7 @@
 
 #include "base/unique_fd.h"
 #include "e2e/compatibility/differential/outage.h"
-#include "support/redis_server.h"
+#include "support/servers/redis_server.h"
 
 namespace redlock::test::differential {
 

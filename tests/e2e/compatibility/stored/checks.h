@@ -14,9 +14,9 @@
 #include <utility>
 
 #include "e2e/compatibility/stored/states.h"
-#include "support/phrases.h"
-#include "support/retry.h"
-#include "support/test_size.h"
+#include "support/program/phrases.h"
+#include "support/runner/retry.h"
+#include "support/runner/test_size.h"
 
 namespace redlock::test::stored {
 

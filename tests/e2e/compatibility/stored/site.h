@@ -13,7 +13,7 @@
 #include "e2e/compatibility/stored/snapshot.h"
 #include "e2e/repeated_break.h"
 #include "e2e/virtual_time.h"
-#include "support/temp_dir.h"
+#include "support/base/temp_dir.h"
 
 namespace redlock::test::stored {
 

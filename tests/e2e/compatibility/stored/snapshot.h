@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "base/text.h"
-#include "support/redis_server.h"
+#include "support/servers/redis_server.h"
 
 namespace redlock::test::stored {
 

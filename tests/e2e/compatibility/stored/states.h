@@ -10,7 +10,7 @@
 
 #include "e2e/compatibility/stored/site.h"
 #include "e2e/once_job.h"
-#include "support/gateway.h"
+#include "support/servers/gateway.h"
 
 namespace redlock::test::stored {
 
