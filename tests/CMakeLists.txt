@@ -57,6 +57,7 @@ rr_compile_together(manual e2e/cli e2e/harness e2e/manual e2e/monitoring)
 rr_compile_together(servers e2e/compatibility e2e/schedules e2e/servers)
 rr_compile_together(jobs unit/base unit/check unit/cli unit/config unit/job unit/render unit/report unit/schedule unit/store)
 rr_compile_together(runs unit/client unit/core unit/guard unit/os unit/redis unit/run)
+rr_compile_together(sim sim/harness sim/locking sim/outages sim/schedules)
 
 # In seconds. It includes the wait of a retry until all other tests have ended.
 set(timeout 3600)
@@ -114,8 +115,7 @@ endfunction()
 rr_add_tests(unit rr_test_support)
 rr_link_first(unit ${layers})
 # The simulator drives the core, and reports its incidents as a run does.
-file(GLOB simulator CONFIGURE_DEPENDS sim/*.cpp sim/*.h)
-list(FILTER simulator EXCLUDE REGEX "_test\\.cpp$")
+file(GLOB_RECURSE simulator CONFIGURE_DEPENDS sim/simulator/*.cpp sim/simulator/*.h)
 add_library(rr_sim STATIC ${simulator})
 target_include_directories(rr_sim PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 target_link_libraries(rr_sim PUBLIC rr_core PRIVATE rr_report)

@@ -9,7 +9,7 @@
 #include <iostream>
 #include <string>
 
-#include "sim/simulation.h"
+#include "sim/simulator/simulation.h"
 #include "support/runner/seed.h"
 #include "support/runner/test_size.h"
 

@@ -1,6 +1,6 @@
 // Differential test: random requests go to the Lua scripts on a real server and to the server
-// models of the simulator (sim/server.h) and the model checker (model/serve.h). Replies, stored
-// data and notifications must be equal after every step. RR_REDIS_MODEL_SEED=N runs a single
+// models of the simulator (sim/simulator/server.h) and the model checker (model/serve.h). Replies,
+// stored data and notifications must be equal after every step. RR_REDIS_MODEL_SEED=N runs a single
 // sequence.
 #include <doctest/doctest.h>
 #include <fmt/format.h>
@@ -16,7 +16,7 @@
 
 #include "model/serve.h"
 #include "redis/reply.h"
-#include "sim/world.h"
+#include "sim/simulator/world.h"
 #include "store/history.h"
 #include "store/incident_notices.h"
 #include "store/lease_replies.h"
