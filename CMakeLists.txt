@@ -133,7 +133,7 @@ if(RR_STATIC)
   set_target_properties(rr_fmt PROPERTIES CXX_VISIBILITY_PRESET hidden)
 endif()
 
-# ---- The program. scripts/check-layers applies the same dependency rules to the includes.
+# ---- The program. scripts/dev/check-layers applies the same dependency rules to the includes.
 
 # rr_add_layer(NAME LIBRARIES...): builds src/NAME as the static library rr_NAME.
 function(rr_add_layer name)

@@ -46,7 +46,7 @@ target_compile_definitions(rr_test_support
 
 # Each directory is compiled as one source, or together with the others of its group. Most of the time goes to templates
 # that every source instantiates again, so larger groups compile faster. Each must compile within the
-# memory that scripts/parallelism allows for a compiler.
+# memory that scripts/lib/parallelism allows for a compiler.
 function(rr_compile_together group)
   foreach(directory IN LISTS ARGN)
     set(group_of_${directory} ${group} PARENT_SCOPE)
@@ -181,7 +181,7 @@ add_dependencies(e2e_full flaky)
 set_target_properties(flaky PROPERTIES RUNTIME_OUTPUT_DIRECTORY flaky)
 target_compile_definitions(e2e_full PRIVATE RR_FLAKY="$<TARGET_FILE:flaky>")
 
-# For scripts/fuzz. It requires the asan preset, which instruments the program's libraries for libFuzzer.
+# For scripts/dev/fuzz. It requires the asan preset, which instruments the program's libraries for libFuzzer.
 file(GLOB fuzz CONFIGURE_DEPENDS fuzz/*.cpp fuzz/*.h)
 add_executable(fuzz EXCLUDE_FROM_ALL ${fuzz})
 target_include_directories(fuzz PRIVATE ${CMAKE_CURRENT_SOURCE_DIR})
@@ -211,8 +211,8 @@ add_subdirectory(bench EXCLUDE_FROM_ALL)
 # Builds all test executables.
 add_custom_target(tests DEPENDS unit sim model e2e e2e_full)
 
-add_test(NAME layers COMMAND "${PROJECT_SOURCE_DIR}/scripts/check-layers")
-add_test(NAME layers.self_test COMMAND "${PROJECT_SOURCE_DIR}/scripts/check-layers" --self-test)
+add_test(NAME layers COMMAND "${PROJECT_SOURCE_DIR}/scripts/dev/check-layers")
+add_test(NAME layers.self_test COMMAND "${PROJECT_SOURCE_DIR}/scripts/dev/check-layers" --self-test)
 # These tests saturate the machine.
 set_tests_properties(e2e.processes.fork_storm unit.os.process_tree_fork_storm PROPERTIES RUN_SERIAL TRUE)
 # The demo has short leases, and chooses its ports without reserving them.

@@ -43,7 +43,8 @@ void run_rounds(const std::vector<Peer>& peers, Sampling sampling,
 double quantile(std::vector<double> values, double fraction);
 double median(const std::vector<double>& values);
 
-/// Appends the peer's ID and the median of `ms` to $BENCH_DATA, if set, for scripts/pictures.
+/// Appends the peer's ID and the median of `ms` to $BENCH_DATA, if set, for
+/// scripts/maintainer/pictures.
 void record_median(const Peer& peer, const std::vector<double>& ms);
 
 }  // namespace redlock::bench

@@ -1,5 +1,5 @@
-// The entry point for libFuzzer; see scripts/fuzz. The first byte of an input selects the target.
-// The directory `seeds` has valid inputs, from which the fuzzer starts.
+// The entry point for libFuzzer; see scripts/dev/fuzz. The first byte of an input selects the
+// target. The directory `seeds` has valid inputs, from which the fuzzer starts.
 #include "fuzz/fuzz.h"
 
 #include <unistd.h>

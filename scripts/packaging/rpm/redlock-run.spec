@@ -1,4 +1,4 @@
-# Used by scripts/package to build the rpm from a staged installation tree.
+# Used by scripts/lib/package to build the rpm from a staged installation tree.
 Name:     redlock-run
 Version:  %{pkg_version}
 Release:  %{pkg_revision}

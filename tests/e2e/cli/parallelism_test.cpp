@@ -1,4 +1,4 @@
-// scripts/parallelism, on a host with 16 CPUs whose /proc and cgroups the test provides.
+// scripts/lib/parallelism, on a host with 16 CPUs whose /proc and cgroups the test provides.
 #include <doctest/doctest.h>
 
 #include <filesystem>
@@ -12,7 +12,7 @@
 namespace redlock::test::parallelism {
 namespace {
 
-constexpr const char* kScript = RR_SOURCE_DIR "/scripts/parallelism";
+constexpr const char* kScript = RR_SOURCE_DIR "/scripts/lib/parallelism";
 
 /// The content of each file, by its path below the directories proc and cgroup.
 using Files = std::map<std::string, std::string>;

@@ -91,13 +91,13 @@ TEST_CASE("scripts/test builds and runs the tests with the label full only on re
   }
 }
 
-TEST_CASE("without apt, scripts/fuzz and scripts/sanitize run") {
+TEST_CASE("without apt, scripts/dev/fuzz and scripts/dev/sanitize run") {
   const SystemWithoutApt system;
   system.stub("build/asan/tests/fuzz", "echo fuzzed");
-  const ProcessResult fuzz = system.script("fuzz").run();
+  const ProcessResult fuzz = system.script("dev/fuzz").run();
   CHECK_EXIT(fuzz, exit_with(0));
   CHECK(contains(fuzz.out, "fuzzed"));
-  const ProcessResult sanitize = system.script("sanitize").run();
+  const ProcessResult sanitize = system.script("dev/sanitize").run();
   CHECK_EXIT(sanitize, exit_with(0));
   CHECK(contains(sanitize.out, "ctest --preset asan"));
 }

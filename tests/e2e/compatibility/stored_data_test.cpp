@@ -1,5 +1,5 @@
 // This version reads and writes what any release has stored. Each file in `fixtures` has the keys
-// of one real release in each state of stored/states.h; scripts/record-fixture adds one.
+// of one real release in each state of stored/states.h; scripts/maintainer/record-fixture adds one.
 #include <doctest/doctest.h>
 
 #include <cstdlib>
@@ -61,7 +61,7 @@ TEST_CASE("a fixture of this version passes the same checks") {
   const Json fixture = record_fixture(servers);
   check_fixture(servers, fixture);
 
-  // scripts/record-fixture keeps this file if the test passes.
+  // scripts/maintainer/record-fixture keeps this file if the test passes.
   if (const char* const path = std::getenv("RR_FIXTURE"))
     std::ofstream(path) << fixture.dump(1) << '\n';
 }

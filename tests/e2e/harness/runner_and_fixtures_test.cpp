@@ -223,7 +223,7 @@ TEST_CASE("a skipped test is named with the reason, and fails if RR_NO_SKIP is s
 TEST_CASE("the summary counts each skipped test once, by reason, and names the full list") {
   const TempDir directory;
   const std::string list = directory.file("skipped");
-  Launch summary({RR_SOURCE_DIR "/scripts/summarize-tests", directory.path()});
+  Launch summary({RR_SOURCE_DIR "/scripts/lib/summarize-tests", directory.path()});
   const ProcessResult without_skips = summary.run();
   CHECK_EXIT(without_skips, exit_with(0));
   CHECK(without_skips.out.empty());
@@ -246,7 +246,7 @@ TEST_CASE("the summary shows the first failure of each retried test, with its va
              exit_with(0));
 
   const std::string summary =
-      Launch({RR_SOURCE_DIR "/scripts/summarize-tests", dir.path()}).run().out;
+      Launch({RR_SOURCE_DIR "/scripts/lib/summarize-tests", dir.path()}).run().out;
   CAPTURE(summary);
   CHECK(contains(summary, "flaky.cpp: \"recovers from two failed checks\" waited "));
   CHECK(contains(summary, "RR_TEST_SEED=7:\n    tests/e2e/harness/flaky.cpp:"));

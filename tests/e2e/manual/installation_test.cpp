@@ -1,5 +1,5 @@
 // Follows the instructions to try, install, upgrade and uninstall the program, with a umask of 027.
-// scripts/try-release tests the packages.
+// scripts/maintainer/try-release tests the packages.
 #include <doctest/doctest.h>
 
 #include <filesystem>
@@ -88,7 +88,7 @@ TEST_CASE("a tarball is installed and upgraded, and the manual lists all its fil
   const NewHost host;
   const TempDir dir;
   CHECK_EXIT(cmake_install(dir.file("top")).run(), exit_with(0));
-  // Like the tarball of scripts/package, this one has no entries for directories.
+  // Like the tarball of scripts/lib/package, this one has no entries for directories.
   const char* const pack = "find top -type f | tar -c -T - | gzip -1 > FILE";
   CHECK_EXIT(Launch({"sh", "-c", pack}).cwd(dir.path()).run(), exit_with(0));
   host.sandbox.write("/srv/FILE", read_file(dir.file("FILE")));

@@ -1,5 +1,5 @@
 // Runs the commands of the container, migration and Kubernetes recipes, without a container engine.
-// scripts/try-container builds the image, and runs the container recipes with Podman.
+// scripts/maintainer/try-container builds the image, and runs the container recipes with Podman.
 #include <doctest/doctest.h>
 #include <signal.h>
 

@@ -113,7 +113,7 @@ std::string filter(const std::vector<Failure>& failures) {
   return option;
 }
 
-/// Appends to the file that scripts/summarize-tests shows.
+/// Appends to the file that scripts/lib/summarize-tests shows.
 void log_retry(const Failure& failure) {
   std::ostringstream entry;
   entry << failure.file << ": \"" << failure.test_case << "\" waited " << failure.waited.count()

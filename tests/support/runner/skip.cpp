@@ -44,7 +44,7 @@ void report_skip(const Requirement& requirement) {
   std::string name;
   for (const std::string& part : running_test) name += (name.empty() ? "" : ": ") + part;
   std::cout << "Skipped, requires " << requirement.description << ": " << name << std::endl;
-  // scripts/summarize-tests shows this file. One write per line, because tests run in parallel.
+  // scripts/lib/summarize-tests shows this file. One write per line, because tests run in parallel.
   std::ofstream(executable_directory() + "/skipped", std::ios::app)
       << requirement.description + '\t' + name + '\n';
 }
