@@ -14,7 +14,7 @@ local STARTS = ARGV[2]
 --#include lib/common.lua
 --#include lib/record.lua
 
--- A key with this many lines gets no new one, so it stays within the limits of lib/occurrence.lua.
+-- A key with this many lines gets no new one, so it stays within the limits of lib/retention.lua.
 local MAX_LINES = 128
 
 local text = redis.pcall('GET', RECORD_KEY) or header

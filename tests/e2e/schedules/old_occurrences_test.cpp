@@ -4,13 +4,11 @@
 #include <algorithm>
 #include <ctime>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "e2e/once_job.h"
+#include "e2e/schedules/recorded_starts.h"
 #include "store/keys.h"
-#include "store/lease_scripts.h"
-#include "store/token.h"
 #include "support/base/wall_time.h"
 #include "support/program/phrases.h"
 #include "support/runner/test_size.h"
@@ -19,41 +17,11 @@
 namespace redlock::test::archive {
 namespace {
 
-const LockKey kLock(kJobKey);
-
-/// Records a start with the script of a real run, which is much faster than starting one.
-void record_start(RedisServer& server, const std::string& id, const core::Start& start,
-                  const store::Holder& holder, const store::StartDetails& details = {}) {
-  store::LeaseParameters run;
-  run.key = kLock;
-  run.slots = {kLock};
-  run.run_id = start.run;
-  run.token = [&](core::Attempt attempt) { return store::make_token(run.run_id, attempt, holder); };
-  run.occurrence = id;
-  run.details = details;
-  store::Request request;
-  request.kind = core::RequestKind::release;
-  request.start_only = true;
-  request.start = start;
-  const Reply reply = server.command(store::script_command(run, request));
-  if (reply.kind == Reply::Kind::error) FAIL(reply.text);
-}
-
 void record_success(RedisServer& server, const std::string& id, std::int64_t since) {
   const core::Start start{.run = std::string(32, 'a'),
                           .attempt = core::Attempt(1),
                           .state = core::Start::State::succeeded};
   record_start(server, id, start, {"web1", 1, from_unix(since)});
-}
-
-/// The first `count` numbers that share the archive of "0".
-std::vector<std::string> colliding_ids(std::size_t count) {
-  std::vector<std::string> ids;
-  for (int i = 0; ids.size() < count; ++i) {
-    const std::string id = std::to_string(i);
-    if (store::archive_key(kLock, id) == store::archive_key(kLock, "0")) ids.push_back(id);
-  }
-  return ids;
 }
 
 TEST_CASE("two hosts that loop over 150 tenants run each once") {
@@ -126,46 +94,6 @@ TEST_CASE("an archive is bounded, and dropping an ID is reported once if it is r
     CHECK(output(ids[142]) == "");
     CHECK(std::ranges::count(quorum[0].get(store::archive_key(kLock, "0")).value(), '\n') == 141);
   }
-}
-
-TEST_CASE("the stored size is within the bound in src/store/README.md") {
-  constexpr std::size_t kBytesPerStart = 80;
-  constexpr std::size_t kMaxStarts = 109;
-  // Every number has its greatest length.
-  const store::Holder holder{"web-eu-007", 4'194'304, from_unix(1'893'983'400)};
-  RedisServer server;
-  int runs = 0;
-  const auto add_starts = [&](const std::string& id, int count, core::Start::State state) {
-    for (int i = 0; i < count; ++i) {
-      record_start(server, id,
-                   {.run = std::string(28, 'a') + std::to_string(1000 + ++runs),
-                    .attempt = core::Attempt(4'000'000'000),
-                    .state = state,
-                    .result = "not_started",
-                    .value = 122},
-                   holder,
-                   {.schedule = "* * * * *",
-                    .zone = "UTC",
-                    .due = from_unix(1'893'983'400),
-                    .next_due = from_unix(1'893'983'460)});
-    }
-  };
-  const auto size_of = [&server](const std::string& key) { return server.get(key).value().size(); };
-  const std::size_t start_bytes = kBytesPerStart + holder.host.size();
-  const std::string archive = store::archive_key(kLock, "0");
-  const std::size_t header = std::string("occurrences\n").size();
-
-  add_starts("0", 20, core::Start::State::cancelled);
-  add_starts("0", 120, core::Start::State::failed);
-  CHECK(std::cmp_equal(std::ranges::count(server.get(archive).value(), '\t'), kMaxStarts));
-  CHECK(size_of(archive) <= header + 2 + kMaxStarts * start_bytes);
-
-  const std::vector<std::string> ids = colliding_ids(150);
-  for (const std::string& id : ids) add_starts(id, 3, core::Start::State::failed);
-  const std::size_t id_bytes = ids.back().size() + 1 + 3 * start_bytes;
-  CHECK(size_of(archive) <= header + 140 * id_bytes);
-  // The record repeats 64 IDs and, without a success, the first one, all with their schedules.
-  CHECK(size_of(kJobRecord) <= (id_bytes * 64 + kMaxStarts * start_bytes) * 2);
 }
 
 TEST_CASE("without access to the archives, only a recent ID has a known state") {

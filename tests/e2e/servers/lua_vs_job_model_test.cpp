@@ -11,6 +11,7 @@
 #include <random>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "store/lease_scripts.h"
 #include "support/base/wall_time.h"
@@ -301,6 +302,13 @@ class Sequence {
     if (real.record.occurrences.size() >= StoredJob::kRecordLines - 1) covered.insert("full");
     if (real.record.marks.paused && real.record.marks.schedule) covered.insert("marked");
     REQUIRE(describe(model_.read(now_)) == describe(real));
+
+    std::vector<std::string> ids;
+    for (const store::StoredOccurrence& each : real.record.occurrences) ids.push_back(each.id);
+    REQUIRE(model_.occurrence_ids() == ids);
+    if (ids.size() < last_record_size_ && ids.size() < StoredJob::kRecordLines / 2)
+      covered.insert("shortened");
+    last_record_size_ = ids.size();
   }
 
   RedisServer& server_;
@@ -313,6 +321,7 @@ class Sequence {
   Time now_ = 0;
   std::uint32_t run_count_ = 0;
   Time occurrence_ = 1000;
+  std::size_t last_record_size_ = 0;
 };
 
 TEST_CASE("the model for the tests of the due time stores the same as the Lua scripts") {
@@ -325,7 +334,7 @@ TEST_CASE("the model for the tests of the due time stores the same as the Lua sc
     covered.merge(sequence.covered);
   }
   for (const char* kind :
-       {"granted", "refused", "cancelled", "resumed", "forgotten", "full", "marked"})
+       {"granted", "refused", "cancelled", "resumed", "forgotten", "full", "shortened", "marked"})
     CHECK_MESSAGE(covered.contains(kind), std::string(kind));
 }
 

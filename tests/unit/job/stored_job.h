@@ -54,6 +54,9 @@ class StoredJob {
   /// --attempts of all runs.
   static constexpr std::uint32_t kAttempts = 3;
 
+  /// Makes the following runs keep kRecordLines even if fewer suffice, as those of 2.0.0 do.
+  bool keeps_full_record = false;
+
   // A request is executed at `at` by the server's clock or, without that, when its run sends it.
   using At = std::optional<std::int64_t>;
 
@@ -127,9 +130,18 @@ class StoredJob {
   }
   bool has_history(std::int64_t now) const { return now < history_.expiry; }
   bool has_record() const { return !lines_.empty(); }
+  /// The IDs in the record, last updated first.
+  std::vector<std::string> occurrence_ids() const {
+    std::vector<std::string> ids;
+    for (const Line& line : lines_) {
+      if (!line.starts.empty()) ids.push_back(line.id);
+    }
+    return ids;
+  }
 
-  /// What a listing reads, except for the last failure that the history has trimmed.
-  job::JobCopy read(std::int64_t now) const {
+  /// What a listing reads, except for the last failure that the history has trimmed. `starts` is
+  /// the count for job::recent_starts().
+  job::JobCopy read(std::int64_t now, std::size_t starts = 0) const {
     job::JobCopy copy = empty_copy();
     copy.locks[0] = key_with(holder_ && now < lease_end_ ? holder_->token() : "");
     copy.locks[0].fence = counter_;
@@ -147,7 +159,7 @@ class StoredJob {
         copy.occurrence_ids[entry.run->id()] = line.id;
       }
     }
-    copy.starts = job::recent_starts(record);
+    copy.starts = job::recent_starts(record, starts);
     copy.record.marks = parsed_marks_;
     return copy;
   }
@@ -195,9 +207,8 @@ class StoredJob {
                !entry.run->details.schedule.empty();
       });
     }
-    bool has_success_for_time() const {
-      return id.contains('T') && std::ranges::any_of(starts, &Entry::is_success);
-    }
+    bool has_success() const { return std::ranges::any_of(starts, &Entry::is_success); }
+    bool has_success_for_time() const { return id.contains('T') && has_success(); }
   };
   struct Mark {
     std::string first;
@@ -307,14 +318,32 @@ class StoredJob {
     drop_old_lines();
   }
 
+  /// How many lines it takes to include the runs of a full history and the last success.
+  std::size_t needed_lines() const {
+    const bool is_scheduled = marks_.contains("schedule") || marks_.contains("paused") ||
+                              std::ranges::any_of(lines_, &Line::has_schedule);
+    std::size_t count = 0;
+    std::size_t runs = 0;
+    bool has_success = false;
+    for (const Line& line : lines_) {
+      if (runs >= store::kMaxHistoryEntries && has_success) break;
+      ++count;
+      if (line.is_archived && line.starts.front().state != Entry::State::cancelled) ++runs;
+      if (is_scheduled ? line.has_scheduled_success() : line.has_success()) has_success = true;
+    }
+    return count;
+  }
+
   /// Drops the archived lines beyond the limit, unless the due time depends on them.
   void drop_old_lines() {
-    if (lines_.size() <= kRecordLines) return;
+    const std::size_t limit =
+        keeps_full_record ? kRecordLines : std::min(needed_lines(), kRecordLines);
+    if (lines_.size() <= limit) return;
     const auto last_schedule = std::ranges::find_if(lines_, &Line::has_schedule);
     const auto last_success = std::ranges::find_if(lines_, &Line::has_scheduled_success);
     const auto last_time = std::ranges::find_if(lines_, &Line::has_success_for_time);
 
-    auto line = std::next(lines_.begin(), kRecordLines);
+    auto line = std::next(lines_.begin(), static_cast<std::ptrdiff_t>(limit));
     bool precedes_success =
         std::any_of(lines_.begin(), line, std::mem_fn(&Line::has_scheduled_success));
     while (line != lines_.end()) {

@@ -1,16 +1,12 @@
 -- Reads and writes the starts of one occurrence, in the record and in its archive.
 --#include lib/common.lua
 --#include lib/record.lua
+--#include lib/retention.lua
 
 -- luacheck: read globals RECORD_KEY ARCHIVE_KEY OCCURRENCE START
 -- ARCHIVE_KEY: the occurrence's archive, or nil if the request has had to omit it.
 -- START: the start to record, as 'STATE TOKEN', or '' if there is none.
 
-local MAX_OCCURRENCES = 64
--- How many more lines the record keeps for occurrences that have no current copy in an archive.
-local MAX_UNARCHIVED = 64
--- The most lines per archive. With 10,000 IDs the mean is 78, and the odds of overflow below 1e-7.
-local MAX_ARCHIVED = 140
 -- The limits per occurrence for the starts of other runs. A success is never dropped.
 local MAX_STARTS = 100
 local MAX_CANCELLED = 8
@@ -37,8 +33,9 @@ local function merge_start(starts, added)
   return table.concat(merged, '\t')
 end
 
--- Returns a table with the `starts` of OCCURRENCE, and the other lines of the `record` and of the
--- `archive`. If a key contains other data, it has only `invalid`, the reply for that case.
+-- Returns a table with the `starts` of OCCURRENCE, whether it `is_archived`, and the other lines of
+-- the `record` and of the `archive`. If a key contains other data, the table has only `invalid`,
+-- the reply for that case.
 local function read_occurrence()
   local text = redis.pcall('GET', RECORD_KEY)
   -- Repeats a failed GET with call(), which raises the error in the server's own format.
@@ -58,18 +55,7 @@ local function read_occurrence()
   elseif older ~= starts:gsub(' %[%a[^\t]*%]', '') then
     for start in older:gmatch('[^\t]+') do starts = merge_start(starts, start) end
   end
-  return {starts = starts, record = record, archive = archive}
-end
-
--- Returns the first `limit` - 1 of `lines`, which leaves room for a new line, and the rest.
-local function make_room(lines, limit)
-  local length = 0
-  for _ = 2, limit do
-    local found = lines:find('\n', length + 1, true)
-    if not found then break end
-    length = found
-  end
-  return lines:sub(1, length), lines:sub(length + 1)
+  return {starts = starts, record = record, archive = archive, is_archived = older ~= ''}
 end
 
 -- Like write_record(). Some proxies do not allow a key in a variable.
@@ -78,53 +64,20 @@ local function write_archive(text)
   return is_error(reply) and reply or redis.pcall('SET', ARCHIVE_KEY, text)
 end
 
-local SCHEDULED = ' %[schedule=[^;]*;'
-local SCHEDULED_SUCCESS = '\tsuccess [^\t\n]* %[schedule='
--- With --once-for, a run can have the ID of a scheduled time.
-local SUCCESS_WITH_TIME = '\n%d+%-%d%d%-%d%dT%d%d:%d%d[^\n]*\tsuccess '
-
--- Whether the due time depends on `line`, as the last one with a schedule or a scheduled success.
--- `newer` has the lines before it.
-local function is_last_scheduled(line, newer)
-  for _, pattern in ipairs({SCHEDULED, SCHEDULED_SUCCESS, SUCCESS_WITH_TIME}) do
-    if ('\n' .. line):find(pattern) and not newer:find(pattern) then return true end
-  end
-  return false
-end
-
--- Whether `line` has the first start under a schedule, and the job has not succeeded since. The job
--- is then due from that start. `older` has the lines after it.
-local function is_first_scheduled(line, newer, older)
-  local schedule = line:match(SCHEDULED)
-  return schedule and not older:find(schedule, 1, true) and not newer:find(SCHEDULED_SUCCESS)
-end
-
 -- Adds START to `stored`, a valid result of read_occurrence(), and writes it. Returns the error of
 -- a failed SET, the line of an occurrence that was dropped and is now stored nowhere, or ''.
 local function record_start(stored)
   stored.starts = merge_start(stored.starts, START)
 
-  local recent, rest = make_room(stored.record, MAX_OCCURRENCES)
   local starts = (stored.archive and archived or '') .. stored.starts
-  local record = header .. OCCURRENCE .. starts .. '\n' .. recent
-  local room, evicted = MAX_UNARCHIVED, ''
-  for line, first_start, after in rest:gmatch('([^\t\n]*(\t?[^\t\n]*)[^\n]*\n)()') do
-    if is_last_scheduled(line, record) then
-      record = record .. line
-    elseif first_start ~= archived then
-      if room > 0 then record = record .. line else evicted = line end
-      room = room - 1
-    elseif room > 0 and is_first_scheduled(line, record, rest:sub(after)) then
-      record = record .. line
-      room = room - 1
-    end
-  end
+  local record, evicted = trim_record(OCCURRENCE .. starts .. '\n' .. stored.record)
 
   if stored.archive then
-    recent, rest = make_room(stored.archive, MAX_ARCHIVED)
-    if rest ~= '' then evicted = rest end
-    local line = OCCURRENCE .. stored.starts:gsub(' %[%a[^\t]*%]', '') .. '\n'
-    local reply = write_archive(header .. line .. recent)
+    local lines = OCCURRENCE .. stored.starts:gsub(' %[%a[^\t]*%]', '') .. '\n' .. stored.archive
+    local dropped = ''
+    if not stored.is_archived then lines, dropped = trim_archive(lines, START) end
+    if dropped ~= '' then evicted = dropped end
+    local reply = write_archive(header .. lines)
     if is_error(reply) then return reply end
   end
 
