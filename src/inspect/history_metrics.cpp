@@ -12,9 +12,9 @@
 #include "base/wall_time.h"
 #include "config/exit_code.h"
 #include "os/clock.h"
+#include "os/replace_file.h"
 #include "redis/errors.h"
 #include "redis/server_config.h"
-#include "render/replace_file.h"
 
 namespace redlock::inspect {
 namespace {
@@ -113,8 +113,8 @@ int HistoryMetrics::write(const job::ListingResult& listing, Log& log) {
   add_servers(listing.problems);
 
   const WallTime now = os::wall_now();
-  const std::optional<Error> error = render::replace_file(
-      config_.inspect.metrics_file, render::WriteMode::shared,
+  const std::optional<Error> error = os::replace_file(
+      config_.inspect.metrics_file, os::WriteMode::shared,
       [&](const std::string& before) { return text(before, now, listing.is_complete); });
   if (error) log.error(error->message);
   return error ? config::kExitOsError : 0;

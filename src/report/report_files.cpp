@@ -3,7 +3,7 @@
 #include <string>
 
 #include "os/clock.h"
-#include "render/replace_file.h"
+#include "os/replace_file.h"
 
 namespace redlock::report {
 
@@ -15,16 +15,16 @@ void write_report_files(const config::Config& config, const RunResult& result, L
     if (kind != store::Notice::Kind::other) record.skip_reason = store::name_of(kind);
   }
 
-  const auto write = [&log](const std::string& path, render::WriteMode mode,
-                            const render::ContentBuilder& build_content) {
+  const auto write = [&log](const std::string& path, os::WriteMode mode,
+                            const os::ContentBuilder& build_content) {
     if (path.empty()) return;
-    const auto failure = render::replace_file(path, mode, build_content);
+    const auto failure = os::replace_file(path, mode, build_content);
     if (failure) log.error(failure->message);
   };
-  write(config.output.result_file, render::WriteMode::exclusive, [&](const std::string&) {
+  write(config.output.result_file, os::WriteMode::exclusive, [&](const std::string&) {
     return result_text(config.lock, record, result.verdict, result.exit);
   });
-  write(config.output.metrics_file, render::WriteMode::shared, [&](const std::string& before) {
+  write(config.output.metrics_file, os::WriteMode::shared, [&](const std::string& before) {
     return metrics_text(config.lock, record, result.verdict, result.exit, before);
   });
 }

@@ -34,6 +34,9 @@ inline const std::string kOverdueBy = "overdue by ";
 // job/read_job.cpp and store/occurrences.cpp
 inline const std::string kInvalidValue = "does not contain a valid";
 
+// os/replace_file.cpp
+inline const std::string kCannotWrite = "cannot write ";
+
 // redis/errors.cpp
 inline const std::string kRequiresPassword = "requires a password";
 
@@ -67,9 +70,6 @@ inline const std::string kNotReleased = "not released";
 inline const std::string kAlreadyDone = "already done";
 inline const std::string kExitedWithStatus = "exited with status ";
 inline const std::string kRecordedNoResult = "recorded no result";
-
-// report/replace_file.cpp
-inline const std::string kCannotWrite = "cannot write ";
 
 // Any request that has timed out; see redis/query.cpp and report/server_warnings.cpp.
 inline const std::string kNoReply = "no reply";

@@ -8,7 +8,7 @@
 
 #include "base/result.h"
 
-namespace redlock::render {
+namespace redlock::os {
 
 /// Updates of a `shared` file are serialized between runs, and each sees the previous content.
 enum class WriteMode { exclusive, shared };
@@ -24,4 +24,4 @@ using ContentBuilder = std::function<std::string(const std::string& before)>;
 std::optional<Error> replace_file(const std::string& path, WriteMode mode,
                                   const ContentBuilder& build_content);
 
-}  // namespace redlock::render
+}  // namespace redlock::os

@@ -1,4 +1,4 @@
-#include "render/replace_file.h"
+#include "os/replace_file.h"
 
 #include <fcntl.h>
 #include <fmt/format.h>
@@ -24,7 +24,7 @@
 #include "os/child_process.h"
 #include "os/entropy.h"
 
-namespace redlock::render {
+namespace redlock::os {
 namespace {
 
 /// Limits the delay that a hung file system can cause.
@@ -115,7 +115,7 @@ Target open_target(const std::string& path, WriteMode mode, int parent) {
 /// Whether the writer survives fchown(2), which is fatal with SystemCallFilter=~@privileged.
 bool can_call_fchown() {
   ::signal(SIGCHLD, SIG_DFL);  // with --history, the disposition is the inherited one
-  return os::is_seccomp_safe([] { static_cast<void>(::fchown(-1, 0, 0) == 0); });
+  return is_seccomp_safe([] { static_cast<void>(::fchown(-1, 0, 0) == 0); });
 }
 
 /// Gives `copy` the owner, group, mode and ACL of the file `path`, as far as that is permitted.
@@ -142,7 +142,7 @@ bool copy_access_rights(const std::string& path, int copy) {
 int write_and_rename(const std::string& path, std::string_view text) {
   // Give the temporary file a short name of its own: extending the target's could exceed NAME_MAX.
   const std::string temporary = fmt::format(
-      "{}.redlock-run.{:08x}", path.substr(0, path.rfind('/') + 1), os::random_bits() & 0xffffffff);
+      "{}.redlock-run.{:08x}", path.substr(0, path.rfind('/') + 1), random_bits() & 0xffffffff);
   UniqueFd out(::open(temporary.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666));
   if (!out) return errno;
 
@@ -196,7 +196,7 @@ std::optional<Error> replace_file(const std::string& path, WriteMode mode,
   if (!path.starts_with('/'))
     return failure("the working directory has been deleted; use an absolute path");
 
-  const std::optional<os::PipedChild> child = os::PipedChild::start(
+  const std::optional<PipedChild> child = PipedChild::start(
       [&](int out) { write_all(out, update(path, mode, build_content, out) + '\n'); });
   if (!child) return failure(std::strerror(errno));
 
@@ -224,4 +224,4 @@ std::optional<Error> replace_file(const std::string& path, WriteMode mode,
   return failure(reply + expansion_hint(path));
 }
 
-}  // namespace redlock::render
+}  // namespace redlock::os
