@@ -18,6 +18,7 @@
 #include "check/server_changes.h"
 #include "client/batch_client.h"
 #include "config/exit_code.h"
+#include "config/server_count.h"
 #include "job/problem.h"
 #include "os/clock.h"
 #include "redis/errors.h"
@@ -169,7 +170,7 @@ std::vector<Finding> evaluate_sentinel(const config::Config& config, const Senti
 std::vector<Finding> evaluate_list(const config::Config& config,
                                    const std::list<MasterCheck>& masters) {
   std::vector<Finding> findings;
-  const std::string advice = render::server_count_warning(config.servers.urls.size());
+  const std::string advice = config::server_count_warning(config.servers.urls.size());
   if (!advice.empty()) findings.push_back({Severity::warning, "servers", advice});
 
   std::map<std::string, const MasterCheck*> known;

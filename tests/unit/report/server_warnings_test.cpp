@@ -1,6 +1,5 @@
 #include "report/server_warnings.h"
 
-#include "render/format.h"
 #include "support/base/text.h"
 #include "support/drivers/lease_driver.h"
 
@@ -8,7 +7,6 @@ namespace redlock::test {
 namespace {
 
 using core::ReplyCode;
-using render::server_count_warning;
 using report::ServerWarnings;
 using Lines = std::vector<std::string>;
 
@@ -16,15 +14,6 @@ Lines names(std::size_t count) {
   Lines all;
   for (std::size_t i = 0; i < count; ++i) all.push_back("server" + std::to_string(i));
   return all;
-}
-
-TEST_CASE("only an even number of servers causes a warning") {
-  for (const std::size_t odd : {std::size_t{1}, std::size_t{3}, std::size_t{5}}) {
-    CHECK(server_count_warning(odd).empty());
-  }
-  CHECK(contains(server_count_warning(2), "use 1 or 3"));
-  CHECK(contains(server_count_warning(4), "4 servers tolerate the loss of 1, the same as 3"));
-  CHECK(contains(server_count_warning(6), "6 servers tolerate the loss of 2, the same as 5"));
 }
 
 TEST_CASE("there is no warning while all servers reply in time") {
