@@ -118,7 +118,7 @@ rr_link_first(unit ${layers})
 file(GLOB_RECURSE simulator CONFIGURE_DEPENDS sim/simulator/*.cpp sim/simulator/*.h)
 add_library(rr_sim STATIC ${simulator})
 target_include_directories(rr_sim PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
-target_link_libraries(rr_sim PUBLIC rr_core PRIVATE rr_report)
+target_link_libraries(rr_sim PUBLIC rr_core PRIVATE rr_incident)
 # Optimised, because the tests execute thousands of simulation runs. -O2 would only add compile time.
 target_compile_options(rr_sim PRIVATE -O1)
 rr_add_tests(sim)

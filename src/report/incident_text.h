@@ -1,4 +1,4 @@
-// The messages of the incidents that IncidentFinder detects.
+// The messages of the incidents that incident/finder.h detects.
 #pragma once
 
 #include <cstddef>

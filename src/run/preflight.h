@@ -4,13 +4,13 @@
 
 #include <optional>
 
-#include "report/report_files.h"
+#include "run/run_result.h"
 #include "run/runtime.h"
 
 namespace redlock::run {
 
 /// The result of the run if a step has ended it; nullopt if the run proceeds to the next step.
-using StepResult = std::optional<report::RunResult>;
+using StepResult = std::optional<RunResult>;
 
 /// Performs the checks, and logs why if one ends the run. Sets `context.rechecks_command` if
 /// COMMAND may still become executable. Signals must be blocked.

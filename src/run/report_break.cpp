@@ -12,7 +12,7 @@
 namespace redlock::run {
 
 void report_break(const config::Config& config, const ProcessContext& context,
-                  const report::Incidents& incidents, Log& log) {
+                  const incident::Incidents& incidents, Log& log) {
   if (incidents.servers_after_loss.empty()) return;
   IncidentClient client(config, context, incidents.servers_after_loss);
   const auto reads = client.get().query<client::FixedBatch>(

@@ -16,9 +16,10 @@ namespace {
 
 /// Stores a repeated start on the servers. Keeps it in `incidents` only if the repeat that it
 /// replaces on some server was of another, recent occurrence: a single one may be a manual run.
-void filter_repeated_start(const config::LockConfig& lock, std::vector<report::Incident>& incidents,
+void filter_repeated_start(const config::LockConfig& lock,
+                           std::vector<incident::Incident>& incidents,
                            client::BatchClient& client) {
-  const auto repeat = std::ranges::find_if(incidents, [](const report::Incident& incident) {
+  const auto repeat = std::ranges::find_if(incidents, [](const incident::Incident& incident) {
     return incident.notice.kind == store::Notice::Kind::repeated_start;
   });
   if (repeat == incidents.end()) return;
@@ -29,7 +30,7 @@ void filter_repeated_start(const config::LockConfig& lock, std::vector<report::I
   for (const auto& update : client.query<client::FixedBatch>(client::Scope::one, batch)) {
     if (update.replies.empty()) continue;
     const auto previous = store::parse_replaced_repeat(update.replies.front());
-    if (previous && report::is_recurring(occurrence, *previous)) return;
+    if (previous && incident::is_recurring(occurrence, *previous)) return;
   }
   incidents.erase(repeat);
 }
@@ -37,16 +38,16 @@ void filter_repeated_start(const config::LockConfig& lock, std::vector<report::I
 }  // namespace
 
 void report_once(const config::Config& config, const ProcessContext& context,
-                 report::Incidents& incidents, Log& log) {
+                 incident::Incidents& incidents, Log& log) {
   if (incidents.all.empty()) return;
   IncidentClient client(config, context, incidents.servers);
   filter_repeated_start(config.lock, incidents.all, client.get());
   if (incidents.all.empty()) return;
 
   // A report on a terminal reaches no mailbox, so it must not suppress that of a later run.
-  const Seconds quiet_period = ::isatty(STDERR_FILENO) == 1 ? Seconds(0) : report::kQuietPeriod;
+  const Seconds quiet_period = ::isatty(STDERR_FILENO) == 1 ? Seconds(0) : incident::kQuietPeriod;
   std::vector<store::NoticeRequest> requests;
-  for (const report::Incident& incident : incidents.all) {
+  for (const incident::Incident& incident : incidents.all) {
     const store::Reporter self{incident.notice.time + quiet_period, incidents.run};
     requests.push_back({.key = config.lock.key,
                         .notice = incident.notice,
@@ -59,7 +60,7 @@ void report_once(const config::Config& config, const ProcessContext& context,
   const std::vector<client::NoticeVote> votes =
       client::vote_on_notices(client.get(), requests, config.servers.urls.size());
   for (std::size_t i = 0; i < votes.size(); ++i) {
-    const report::Incident& incident = incidents.all[i];
+    const incident::Incident& incident = incidents.all[i];
     if (!incident.message.empty())
       log.write(votes[i].is_reporter ? LogLevel::error : LogLevel::warning, incident.message);
 

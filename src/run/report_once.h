@@ -2,14 +2,15 @@
 // error, so that cron sends one mail.
 #pragma once
 
+#include "incident/incident.h"
 #include "run/runtime.h"
 
 namespace redlock::run {
 
 /// Stores each incident on the servers, over new connections. It is logged as an error if they
 /// select this run or cannot be reached, and otherwise as a warning. A repeated start is removed
-/// from `incidents` unless report::is_recurring(). Sends nothing if there is no incident.
+/// from `incidents` unless incident::is_recurring(). Sends nothing if there is no incident.
 void report_once(const config::Config& config, const ProcessContext& context,
-                 report::Incidents& incidents, Log& log);
+                 incident::Incidents& incidents, Log& log);
 
 }  // namespace redlock::run

@@ -20,13 +20,13 @@
 #include "config/config.h"
 #include "core/run.h"
 #include "guard/controller.h"
+#include "incident/finder.h"
 #include "os/cgroup.h"
 #include "os/event_loop.h"
 #include "os/foreign_children.h"
 #include "os/signals.h"
 #include "os/terminal.h"
 #include "redis/dns_and_password_lookups.h"
-#include "report/incidents.h"
 #include "report/result_file.h"
 #include "report/run_logger.h"
 #include "run/service_manager.h"
@@ -58,7 +58,7 @@ class Runtime {
   /// The data for the result file and the metrics file; nullopt if neither is configured.
   std::optional<report::RunRecord> record() const;
   /// What report_once() and report_break() have to report. Call it after run().
-  report::Incidents incidents() const;
+  incident::Incidents incidents() const;
 
  private:
   /// The start of an attempt; cached, so that all servers get the same value.
@@ -99,7 +99,7 @@ class Runtime {
   redis::LookupCache lookup_cache_;
   core::Random random_;
   core::Run run_;
-  report::IncidentFinder incident_finder_;
+  incident::IncidentFinder incident_finder_;
   store::LeaseParameters parameters_;
   std::deque<core::RunInput> server_events_;
   std::vector<std::unique_ptr<client::LeaseClient>> clients_;

@@ -10,12 +10,15 @@
 
 #include "base/files.h"
 #include "guard/nesting.h"
+#include "incident/incident.h"
 #include "os/cgroup.h"
 #include "os/own_cgroup.h"
 #include "render/process_errors.h"
+#include "report/report_files.h"
 #include "run/preflight.h"
 #include "run/report_break.h"
 #include "run/report_once.h"
+#include "run/run_result.h"
 #include "run/runtime.h"
 
 namespace redlock::run {
@@ -27,7 +30,7 @@ std::span<char> argument_area(std::span<char*> argv) {
   return {argv.front(), argv.back() + std::strlen(argv.back()) + 1};
 }
 
-report::RunResult configuration_error(const std::string& message, Log& log) {
+RunResult configuration_error(const std::string& message, Log& log) {
   log.error(message);
   return {{core::Ending::misconfigured}, {config::kExitConfig}};
 }
@@ -56,8 +59,7 @@ StepResult create_cgroup(const config::Config& config, ProcessContext& context, 
 }
 
 /// Acquires the lock, runs COMMAND while it renews the lease, and releases the lock.
-report::RunResult run_under_lock(const config::Config& config, const ProcessContext& context,
-                                 Log& log) {
+RunResult run_under_lock(const config::Config& config, const ProcessContext& context, Log& log) {
   Runtime runtime(config, context, log);
   try {
     const core::Verdict verdict = runtime.run();
@@ -80,7 +82,7 @@ StepResult run_under_outer_lease(const config::Config& config, const ProcessCont
                                  Log& log) {
   for (const auto& outer : guard::find_outer_leases(config.lock, config::get_process_env)) {
     ::prctl(PR_SET_NAME, guard::kJoinedName);
-    report::RunResult result = run_under_lock(guard::joined_config(config, outer), context, log);
+    RunResult result = run_under_lock(guard::joined_config(config, outer), context, log);
     if (result.verdict.ending != core::Ending::not_joined) return result;
     ::prctl(PR_SET_NAME, "redlock-run");
   }
@@ -107,10 +109,12 @@ config::ProcessExit run_job(const config::Config& config, const os::InheritedSig
   } catch (const std::exception& error) {
     const int code = render::log_exception(error, log);
     // An exception in one of the reports must not replace the result of the run.
-    if (!result) result = report::RunResult{{core::Ending::not_started}, {code}};
+    if (!result) result = RunResult{{core::Ending::not_started}, {code}};
   }
 
-  report::write_report_files(config, *result, log);
+  // This must follow report_once(), which removes a repeated start that is not to be reported.
+  if (result->record) result->record->skip_reason = incident::skip_reason(result->incidents);
+  report::write_report_files(config, result->verdict, result->exit, result->record, log);
   return result->exit;
 }
 

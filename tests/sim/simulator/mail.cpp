@@ -7,7 +7,7 @@
 
 #include "core/deadlines.h"
 #include "core/incident.h"
-#include "report/incidents.h"
+#include "incident/finder.h"
 #include "sim/simulator/world.h"
 
 namespace redlock::sim {
@@ -19,7 +19,7 @@ struct Mailbox::Observer {
   }
 
   config::Config config;
-  report::IncidentFinder finder;
+  incident::IncidentFinder finder;
 };
 
 Mailbox::Mailbox(World& world)
@@ -47,8 +47,8 @@ void Mailbox::on_run_end(const Host& host, const core::Verdict& verdict) {
   const std::string& id = host.command().occurrence;
   if (!core::is_routine(verdict)) return print({Mail::Kind::failure, host.index, id});
 
-  const report::Incidents incidents = observers_[host.index]->finder.find(verdict, host.local());
-  for (const report::Incident& incident : incidents.all) {
+  const incident::Incidents incidents = observers_[host.index]->finder.find(verdict, host.local());
+  for (const incident::Incident& incident : incidents.all) {
     // ReportChecks demands no report for a job that has exited by itself. With that report, the
     // checks could not tell whether a dropped occurrence has been reported.
     if (incident.message.empty() || incident.notice.cause.starts_with("failed")) continue;

@@ -2,7 +2,7 @@
 // occurrence. Other runs observe them too, so they are logged through run/report_once.h.
 #pragma once
 
-#include <chrono>
+#include <cstddef>
 #include <optional>
 #include <string>
 #include <vector>
@@ -11,38 +11,13 @@
 #include "base/wall_time.h"
 #include "config/config.h"
 #include "core/run.h"
-#include "report/clock_check.h"
-#include "store/incident_notices.h"
-#include "store/schedule_marks.h"
+#include "incident/clock_check.h"
+#include "incident/incident.h"
 
-namespace redlock::report {
+namespace redlock::incident {
 
 /// A smaller difference between two clocks is not reported.
 inline constexpr Seconds kMaxClockOffset{60};
-
-/// How long a cause is not reported again; under a day, so that a nightly job reports every night.
-inline constexpr Seconds kQuietPeriod = std::chrono::hours(12);
-
-struct Incident {
-  store::Notice notice;
-  /// The printable text to log. Empty if the notice only keeps other runs from reporting.
-  std::string message;
-  store::OncePer once_per = store::OncePer::subject;
-  /// For an incident about a run without a result: that run's ID, or a prefix of it.
-  std::string unfinished_run = {};
-  /// For an occurrence that was skipped because another run held the lock: that run's ID.
-  std::string holder = {};
-};
-
-struct Incidents {
-  std::vector<Incident> all = {};
-  /// The ID of this run.
-  std::string run = {};
-  /// The indexes of the servers that vote on who reports: those that have just replied.
-  std::vector<std::size_t> servers = {};
-  /// The servers to ask whether --break was used. Empty unless the run has lost its key.
-  std::vector<std::size_t> servers_after_loss = {};
-};
 
 class IncidentFinder {
  public:
@@ -88,8 +63,4 @@ class IncidentFinder {
   bool began_in_time_ = false;
 };
 
-/// Whether a repeated start of `occurrence` has to be reported. A single one may be a manual run or
-/// a catch-up after a reboot, so `previous` must be for another occurrence, and recent.
-bool is_recurring(const config::OccurrenceConfig& occurrence, const store::RepeatedStart& previous);
-
-}  // namespace redlock::report
+}  // namespace redlock::incident

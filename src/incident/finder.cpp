@@ -1,4 +1,4 @@
-#include "report/incidents.h"
+#include "incident/finder.h"
 
 #include <fmt/format.h>
 #include <fnmatch.h>
@@ -6,7 +6,9 @@
 
 #include <algorithm>
 #include <chrono>
+#include <string_view>
 #include <utility>
+#include <variant>
 
 #include "base/duration.h"
 #include "base/wall_time.h"
@@ -21,9 +23,10 @@
 #include "store/start_details.h"
 #include "store/token.h"
 
-namespace redlock::report {
+namespace redlock::incident {
 namespace {
 
+using report::Retries;
 using Kind = store::Notice::Kind;
 
 /// The Notice::cause shared by all blocked or late occurrences, so that a job reports them at most
@@ -32,8 +35,6 @@ constexpr const char* kSkipCause = "skipped";
 
 constexpr Seconds kHour = std::chrono::hours(1);
 constexpr Seconds kRecentAge = std::chrono::days(1);
-/// How long a repeated start is remembered after its occurrence. This covers a monthly pattern.
-constexpr Seconds kRepeatMemory = std::chrono::days(35);
 /// A pause that skips a scheduled time is reported if the next one is more than this much later.
 /// That includes a weekly job, but not the Friday of one that runs on weekdays.
 constexpr Seconds kRareInterval = std::chrono::days(6);
@@ -76,12 +77,6 @@ bool is_in_use(const std::string& id, const core::Start& start) {
 }
 
 }  // namespace
-
-bool is_recurring(const config::OccurrenceConfig& occurrence,
-                  const store::RepeatedStart& previous) {
-  return previous.occurrence != occurrence.id &&
-         previous.next_due >= occurrence.details.due - kRepeatMemory;
-}
 
 void IncidentFinder::on_input(const core::RunInput& input) {
   const auto* const reply = std::get_if<core::ServerReply>(&input);
@@ -154,7 +149,7 @@ std::optional<Incident> IncidentFinder::blocked(const core::Verdict& verdict, Ti
   const bool is_run = holder.is_running || holder.is_retained;
   const std::string token = is_run ? store::without_note(holder.token) : "";
   Incident incident{{Kind::held, kSkipCause, occurrence_.id, token},
-                    blocked_text(config_.lock, lease_, now)};
+                    report::blocked_text(config_.lock, lease_, now)};
   if (is_run) incident.holder = holder.id;
   return incident;
 }
@@ -170,7 +165,8 @@ std::optional<Incident> IncidentFinder::paused(const core::Verdict& verdict, Tim
 
   const std::string request = fmt::format("{} {} {}", lease_.last_held()->holder.token,
                                           occurrence_.id, config_.lock.wait.ms());
-  return Incident{{.cause = "paused:" + hash_of(request)}, paused_text(config_.lock, lease_, now)};
+  return Incident{{.cause = "paused:" + hash_of(request)},
+                  report::paused_text(config_.lock, lease_, now)};
 }
 
 /// Reports that a pause costs a rare job its scheduled time.
@@ -183,7 +179,7 @@ std::optional<Incident> IncidentFinder::paused_time(const core::Verdict& verdict
   const bool is_rare = times.next_due - times.due > kRareInterval;
   const Duration pause_left = lease_.last_held()->holder.remaining;
   if (is_rare && lease_.other_starts().empty() && !is_polled_after(occurrence_, pause_left))
-    return Incident{notice, paused_time_text(config_.lock, lease_, now)};
+    return Incident{notice, report::paused_time_text(config_.lock, lease_, now)};
 
   // Stores a notice without a message, so that later runs do not report the occurrence as late.
   if (lease_.is_late()) return Incident{notice, ""};
@@ -196,7 +192,7 @@ std::optional<Incident> IncidentFinder::late(const core::Verdict& verdict) const
   if (verdict.ending != core::Ending::late && !held) return std::nullopt;
 
   return Incident{{Kind::late, kSkipCause, occurrence_.id, format_duration(occurrence_.max_delay)},
-                  late_text(occurrence_, lease_.other_starts().size())};
+                  report::late_text(occurrence_, lease_.other_starts().size())};
 }
 
 std::optional<Incident> IncidentFinder::failed(const core::Verdict& verdict) const {
@@ -209,7 +205,7 @@ std::optional<Incident> IncidentFinder::failed(const core::Verdict& verdict) con
   if (limit != 0 && lease_.other_starts().size() + 1 >= limit) retries = Retries::used_up;
 
   return Incident{{.cause = cause_of_failure(occurrence_, retries)},
-                  failed_text(occurrence_, verdict.value, retries)};
+                  report::failed_text(occurrence_, verdict.value, retries)};
 }
 
 bool IncidentFinder::is_preempted(const core::Verdict& verdict) const {
@@ -228,7 +224,7 @@ std::optional<Incident> IncidentFinder::other_schedule(const core::Verdict& verd
     return std::nullopt;
 
   return Incident{{Kind::other_schedule, "schedule:" + hash_of(own), occurrence_.id, other},
-                  other_schedule_text(occurrence_, starts.front()),
+                  report::other_schedule_text(occurrence_, starts.front()),
                   store::OncePer::subject_and_cause};
 }
 
@@ -255,7 +251,7 @@ std::optional<Incident> IncidentFinder::wrong_clock(const core::Verdict& verdict
   if (offset && std::chrono::abs(*offset) > kMaxClockOffset) {
     // Put the offset in hours into the cause, so that a wrong server is reported by only one host.
     return Incident{{.cause = fmt::format("clock:{}", (*offset + kHour / 3) / kHour)},
-                    server_clock_text(*offset)};
+                    report::server_clock_text(*offset)};
   }
 
   if (std::optional<Incident> early = early_success(verdict)) return early;
@@ -264,7 +260,7 @@ std::optional<Incident> IncidentFinder::wrong_clock(const core::Verdict& verdict
   // Tolerates one more TTL, because a retried release makes a run appear up to that much later.
   const Seconds tolerance = kMaxClockOffset + whole_seconds(config_.lock.timing.ttl);
   if (offset || !peer || std::chrono::abs(peer->offset) <= tolerance) return std::nullopt;
-  return Incident{{.cause = "clock"}, peer_clock_text(peer->run, peer->offset)};
+  return Incident{{.cause = "clock"}, report::peer_clock_text(peer->run, peer->offset)};
 }
 
 std::optional<Incident> IncidentFinder::early_success(const core::Verdict& verdict) const {
@@ -287,7 +283,7 @@ std::optional<Incident> IncidentFinder::early_success(const core::Verdict& verdi
     return std::nullopt;
 
   return Incident{{Kind::wrong_clock, "early", occurrence_.id, store::without_note(success.token)},
-                  early_success_text(config_.lock, success, started, ahead)};
+                  report::early_success_text(config_.lock, success, started, ahead)};
 }
 
 std::optional<Incident> IncidentFinder::either_day(const core::Verdict& verdict) const {
@@ -299,7 +295,7 @@ std::optional<Incident> IncidentFinder::either_day(const core::Verdict& verdict)
 
   const std::string& schedule = occurrence_.details.schedule;
   return Incident{{Kind::dialect, "dialect:" + hash_of(schedule), time->id, schedule},
-                  either_day_text(schedule, *time),
+                  report::either_day_text(schedule, *time),
                   store::OncePer::subject_and_cause};
 }
 
@@ -317,7 +313,7 @@ std::optional<Incident> IncidentFinder::repeated_start(const core::Verdict& verd
   if (own == starts.end()) return std::nullopt;
 
   return Incident{{Kind::repeated_start, "repeat:" + hash_of(schedule), occurrence_.id, schedule},
-                  repeated_start_text(occurrence_.id, *own),
+                  report::repeated_start_text(occurrence_.id, *own),
                   store::OncePer::subject_and_cause};
 }
 
@@ -329,7 +325,7 @@ std::optional<Incident> IncidentFinder::eviction() const {
   };
   if (!evicted || std::ranges::none_of(evicted->starts, in_use)) return std::nullopt;
 
-  return Incident{{.cause = "eviction"}, eviction_text(evicted->id)};
+  return Incident{{.cause = "eviction"}, report::eviction_text(evicted->id)};
 }
 
-}  // namespace redlock::report
+}  // namespace redlock::incident

@@ -8,7 +8,7 @@
 #include "base/wall_time.h"
 #include "core/run.h"
 
-namespace redlock::report {
+namespace redlock::incident {
 
 /// Detects a wrong clock from the replies to a scheduled run. The ID of an occurrence comes from
 /// the host's clock, so such a host runs the job at the wrong time and makes the others skip it.
@@ -38,4 +38,4 @@ class ClockCheck {
   std::optional<Peer> peer_;
 };
 
-}  // namespace redlock::report
+}  // namespace redlock::incident

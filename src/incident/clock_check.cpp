@@ -1,4 +1,4 @@
-#include "report/clock_check.h"
+#include "incident/clock_check.h"
 
 #include <algorithm>
 #include <chrono>
@@ -6,7 +6,7 @@
 #include "base/wall_time.h"
 #include "store/token.h"
 
-namespace redlock::report {
+namespace redlock::incident {
 
 void ClockCheck::on_request(const core::Send& send, WallTime now) {
   if (send.request.reads_starts) sent_[send.server.get()] = now;
@@ -42,4 +42,4 @@ std::optional<Seconds> ClockCheck::server_offset() const {
   return closest;
 }
 
-}  // namespace redlock::report
+}  // namespace redlock::incident
