@@ -113,6 +113,10 @@ void take_options(CLI::App& app, std::vector<std::string>& pending, CommandLine&
 
 }  // namespace
 
+bool CommandLine::has_separator() const {
+  return !rest.empty() && in_comma_list(rest.front(), "--,-c,--command");
+}
+
 CommandLine parse_command_line(const std::vector<std::string>& args) {
   // CLI11 expects the arguments in reverse order.
   std::vector<std::string> pending{std::string(kEndOfArguments)};

@@ -23,6 +23,9 @@ struct CommandLine {
   const Option* information = nullptr;
   /// Syntax errors. Parsing continues after one, because a later --help takes precedence.
   std::vector<std::string> errors;
+
+  /// Whether `--`, `-c` or `--command` follows NAME, and so marks where COMMAND begins.
+  bool has_separator() const;
 };
 
 /// Splits `args` into options, NAME and further operands. Options end at NAME, unless an action

@@ -6,18 +6,14 @@
 #include <cstddef>
 #include <string>
 #include <string_view>
-#include <utility>
+#include <vector>
 
-#include "base/assert.h"
 #include "base/files.h"
 #include "base/launchers.h"
-#include "base/secrets.h"
 #include "base/text.h"
 #include "cli/command_line.h"
 #include "cli/settings.h"
 #include "redis/url.h"
-#include "schedule/syntax.h"
-#include "schedule/time_zone.h"
 
 namespace redlock::cli {
 namespace {
@@ -171,76 +167,19 @@ void check_program_as_name(const CommandLine& line, const char* search_path) {
     reject_as_name(fmt::format("is NAME missing? The program '{}' was parsed as NAME", name));
 }
 
-bool has_separator(const CommandLine& line) {
-  return !line.rest.empty() && in_comma_list(line.rest.front(), "--,-c,--command");
-}
-
-/// Whether `text` is a valid schedule. Its zone must have a file, because a name such as `web1` is
-/// also a valid POSIX TZ string.
-bool is_schedule(const std::string& text) {
-  const Result<schedule::ParsedSchedule> parsed = schedule::parse_schedule(text);
-  if (!parsed) return false;
-  const std::string& zone = parsed.value().zone;
-  return zone.empty() || schedule::is_utc_name(zone) ||
-         schedule::read_zone_file(schedule::zone_path(zone)).ok();
-}
-
 }  // namespace
 
-void check_schedule_quotes(const Settings& settings, const CommandLine& line,
-                           const std::vector<std::string>& args) {
-  const bool is_run = settings.action == config::Action::run;
-  const bool has_only_name =
-      is_run ? has_separator(line) : line.rest.empty() && settings.action != config::Action::check;
-  if (!settings.schedule || has_only_name || !is_schedule(*settings.schedule)) return;
-
-  std::string text = *settings.schedule;
-  auto next = std::ranges::find_if(
-      args, [&text](const std::string& arg) { return arg == text || arg == "--schedule=" + text; });
-  RR_ASSERT(next != args.end());
-
-  std::string longest;
-  // The longest expression is that of cron, with one word for each field.
-  for (std::size_t words = 1; words < schedule::kFieldCount; ++words) {
-    ++next;
-    if (next == args.end()) break;
-    text.append(" ").append(*next);
-    if (is_schedule(text)) longest = text;
-  }
-  if (longest.empty()) return;
-
-  std::string message = fmt::format(
-      "--schedule: the expression ends after '{}'; put all of it in quotes, as in --schedule '{}'",
-      *settings.schedule, longest);
-  if (is_run) {
-    message += fmt::format(", or put -- after '{}' if that is NAME", line.name.value_or(""));
-  }
-  fail(message);
-}
-
-void check_secrets(const Settings& settings, const CommandLine& line) {
+void check_assignment_as_name(const CommandLine& line) {
   const std::string& name = *line.name;
-  if (is_assignment(name) && !has_separator(line)) {
+  if (is_assignment(name) && !line.has_separator()) {
     reject_as_name(fmt::format("is NAME missing? The assignment '{}=...' was parsed as NAME",
                                name.substr(0, name.find('='))),
                    "NAME -- env VARIABLE=VALUE COMMAND");
   }
-
-  // Masking the secret instead would make the run use another lock or occurrence.
-  const config::LockConfig& lock = settings.lock;
-  const std::pair<const char*, std::string_view> values[] = {
-      {"NAME", name}, {"--prefix", lock.prefix}, {"--once-for", lock.occurrence.id}};
-  for (const auto& [source, value] : values) {
-    if (!has_secret(value)) continue;
-    fail(
-        fmt::format("{} contains a secret, which every client of the server could read; "
-                    "use a value without it",
-                    source));
-  }
 }
 
 void check_operands(Settings& settings, const CommandLine& line, config::GetEnv get_env) {
-  settings.tree.follows_separator = has_separator(line);
+  settings.tree.follows_separator = line.has_separator();
   if (!settings.tree.follows_separator) {
     check_subcommand(settings, line, get_env("PATH"));
     check_misplaced_option(line, get_env("PATH"));

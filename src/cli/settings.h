@@ -72,8 +72,12 @@ core::WaitLimits wait_limits(const Settings& settings, WallTimeMs now);
 void check_schedule_quotes(const Settings& settings, const CommandLine& line,
                            const std::vector<std::string>& args);
 
+/// Calls fail(), without showing the assigned value, if NAME is a variable assignment and no
+/// separator follows it. `line` must have a NAME.
+void check_assignment_as_name(const CommandLine& line);
+
 /// Calls fail(), without showing the value, if a run would store a secret in its NAME, prefix or
-/// ID, or if NAME is a variable assignment. `line` must have a NAME.
+/// ID. `line` must have a NAME.
 void check_secrets(const Settings& settings, const CommandLine& line);
 
 /// Checks the operands of a run; `line` must have a NAME. Calls fail() if that is evidently not
