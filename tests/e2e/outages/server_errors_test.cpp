@@ -14,26 +14,26 @@ std::string address(std::uint16_t port) {
   return "127.0.0.1:" + std::to_string(port);
 }
 
-/// Runs `launch` and checks that it exits with `code` without running COMMAND.
-struct Refused {
-  TempDir dir;
-  ProcessResult result;
+/// Runs `launch` and checks that it exits with `code` without running COMMAND. Returns the result
+/// for further checks.
+ProcessResult check_exits_before_command(Launch launch, int code) {
+  const TempDir dir;
+  ProcessResult result = launch.args({"job", "touch", dir.file("ran")}).run();
 
-  Refused(Launch launch, int code) {
-    result = launch.args({"job", "touch", dir.file("ran")}).run();
-    CHECK_EXIT(result, exit_with(code));
-    CHECK(!exists(dir.file("ran")));
-    CHECK(result.out == "");
-    CHECK(result.err.find("redlock-run: ") == 0);
-  }
-};
+  CHECK_EXIT(result, exit_with(code));
+  CHECK(!exists(dir.file("ran")));
+  CHECK(result.out == "");
+  CHECK(result.err.find("redlock-run: ") == 0);
+  return result;
+}
 
 TEST_CASE("a refused connection exits 69 promptly and reports the address and the reason") {
   const ReservedPort port;
-  const Refused refused(redlock({"-r", "redis://" + address(port.number())}), 69);
-  CHECK(contains(refused.result.err, address(port.number())));
-  CHECK(contains(refused.result.err, "refused"));
-  CHECK(refused.result.elapsed < milliseconds(3'000));
+  const ProcessResult result =
+      check_exits_before_command(redlock({"-r", "redis://" + address(port.number())}), 69);
+  CHECK(contains(result.err, address(port.number())));
+  CHECK(contains(result.err, "refused"));
+  CHECK(result.elapsed < milliseconds(3'000));
 }
 
 TEST_CASE("a connection to itself counts as refused, and does not block the server's port") {
@@ -45,27 +45,30 @@ TEST_CASE("a connection to itself counts as refused, and does not block the serv
     status=$?
     tail -n +2 /proc/net/tcp
     exit $status)";
-  const Refused refused(redlock({"-r", "redis://" + address(40000)})
-                            .under(unshare_command({"--net", "sh", "-c", script, "sh"})),
-                        69);
-  CHECK(contains(refused.result.err, "connection refused"));
+  const ProcessResult result =
+      check_exits_before_command(redlock({"-r", "redis://" + address(40000)})
+                                     .under(unshare_command({"--net", "sh", "-c", script, "sh"})),
+                                 69);
+  CHECK(contains(result.err, "connection refused"));
 }
 
 TEST_CASE("an unresolvable host name exits 69 and is reported") {
   SKIP_UNLESS(can_unshare());
   // The network namespace keeps the DNS query on this host.
-  const Refused refused(redlock({"-r", "redis://no-such-host.invalid", "--connect-timeout", "1s"})
-                            .under(unshare_command({"--net"})),
-                        69);
-  CHECK(contains(refused.result.err, "no-such-host.invalid"));
+  const ProcessResult result = check_exits_before_command(
+      redlock({"-r", "redis://no-such-host.invalid", "--connect-timeout", "1s"})
+          .under(unshare_command({"--net"})),
+      69);
+  CHECK(contains(result.err, "no-such-host.invalid"));
 }
 
 TEST_CASE("an unresponsive server times out with 69 and has no lock key after it resumes") {
   RedisServer server;
   server.pause();
-  const Refused refused(redlock(server, {"--connect-timeout", "1s"}), 69);
-  CHECK(contains(refused.result.err, address(server.port())));
-  CHECK(refused.result.elapsed < milliseconds(5'000));
+  const ProcessResult result =
+      check_exits_before_command(redlock(server, {"--connect-timeout", "1s"}), 69);
+  CHECK(contains(result.err, address(server.port())));
+  CHECK(result.elapsed < milliseconds(5'000));
   server.resume();
   // Once all other clients have disconnected, all their requests have been executed.
   CHECK(wait_until([&server] { return server.other_clients() == 0; }));
@@ -114,31 +117,34 @@ TEST_CASE("a release timeout reports the server and when the lock will expire") 
 
 TEST_CASE("a wrong password exits 77 and is not printed") {
   RedisServer server({{}, "s3cret", 0});
-  const Refused refused(redlock({"-r", server.url(":wr0ng")}), 77);
-  CHECK(contains(refused.result.err, address(server.port())));
-  CHECK(contains(refused.result.err, "access refused"));
-  CHECK(!contains(refused.result.err, "wr0ng"));
+  const ProcessResult result =
+      check_exits_before_command(redlock({"-r", server.url(":wr0ng")}), 77);
+  CHECK(contains(result.err, address(server.port())));
+  CHECK(contains(result.err, "access refused"));
+  CHECK(!contains(result.err, "wr0ng"));
 }
 
 TEST_CASE("a wrong password exits 77 immediately, even with -w") {
   RedisServer server({{}, "s3cret", 0});
-  const Refused refused(redlock({"-r", server.url(":wr0ng"), "-w", "60s"}), 77);
-  CHECK(refused.result.elapsed < milliseconds(5'000));
+  const ProcessResult result =
+      check_exits_before_command(redlock({"-r", server.url(":wr0ng"), "-w", "60s"}), 77);
+  CHECK(result.elapsed < milliseconds(5'000));
 }
 
 TEST_CASE("a missing password exits 77") {
   RedisServer server({{}, "s3cret", 0});
-  const Refused refused(redlock(server, {}), 77);
-  CHECK(contains(refused.result.err, "password"));
+  const ProcessResult result = check_exits_before_command(redlock(server, {}), 77);
+  CHECK(contains(result.err, "password"));
 }
 
 TEST_CASE("a missing password with --slots exits 77 without retrying") {
   RedisServer server({{}, "s3cret", 0});
   const std::string url = "redis://" + server.name();
   server.reset_counters();
-  const Refused refused(redlock({"-r", url, "--slots", "2", "-w", "30s"}), 77);
-  CHECK(contains(refused.result.err, "use --password-file, or a URL in the configuration file)"));
-  CHECK(refused.result.elapsed < milliseconds(10'000));
+  const ProcessResult result =
+      check_exits_before_command(redlock({"-r", url, "--slots", "2", "-w", "30s"}), 77);
+  CHECK(contains(result.err, "use --password-file, or a URL in the configuration file)"));
+  CHECK(result.elapsed < milliseconds(10'000));
   CHECK(std::stoi(server.info("stats", "total_connections_received")) < 10);
 }
 
@@ -149,27 +155,28 @@ TEST_CASE("a maxclients error received before authentication exits 69 and is rep
   const std::string url = "redis://" + server.name();
   // The fixture uses the only allowed connection.
   REQUIRE(server.keys().empty());
-  const Refused refused(redlock({"-r", url, "--password-file", file, "--connect-timeout", "1s"}),
-                        69);
-  CHECK(contains(refused.result.err, "max number of clients"));
+  const ProcessResult result = check_exits_before_command(
+      redlock({"-r", url, "--password-file", file, "--connect-timeout", "1s"}), 69);
+  CHECK(contains(result.err, "max number of clients"));
 }
 
 TEST_CASE("an unknown user exits 77") {
   RedisServer server;
-  const Refused refused(redlock({"-r", server.url("nobody:pw")}), 77);
+  check_exits_before_command(redlock({"-r", server.url("nobody:pw")}), 77);
 }
 
 TEST_CASE("a missing scripting permission exits 77 and is reported") {
   RedisServer server;
   server.command({"ACL", "SETUSER", "app", "on", ">pw", "~*", "+@all", "-@scripting"});
-  const Refused refused(redlock({"-r", server.url("app:pw")}), 77);
-  CHECK(contains(refused.result.err, "eval"));
+  const ProcessResult result =
+      check_exits_before_command(redlock({"-r", server.url("app:pw")}), 77);
+  CHECK(contains(result.err, "eval"));
 }
 
 TEST_CASE("a missing key permission exits 77") {
   RedisServer server;
   server.command({"ACL", "SETUSER", "app", "on", ">pw", "~other:*", "+@all"});
-  const Refused refused(redlock({"-r", server.url("app:pw")}), 77);
+  check_exits_before_command(redlock({"-r", server.url("app:pw")}), 77);
 }
 
 TEST_CASE("a user with only the documented permissions can acquire, renew and release") {
@@ -192,8 +199,9 @@ TEST_CASE("a user with only the documented permissions can acquire, renew and re
 
 TEST_CASE("an out-of-range database number exits 78") {
   RedisServer server;
-  const Refused refused(redlock({"-r", server.url("", "/99")}), 78);
-  CHECK(contains(refused.result.err, "database number"));
+  const ProcessResult result =
+      check_exits_before_command(redlock({"-r", server.url("", "/99")}), 78);
+  CHECK(contains(result.err, "database number"));
 }
 
 TEST_CASE("inspection reports a missing password and a wrong database like a run") {
@@ -217,8 +225,8 @@ TEST_CASE("inspection reports a missing password and a wrong database like a run
 
 TEST_CASE("an out-of-memory error exits 69 and is reported") {
   RedisServer server({{"--maxmemory", "1"}, "", 0});
-  const Refused refused(redlock(server, {}), 69);
-  CHECK(contains(refused.result.err, "memory"));
+  const ProcessResult result = check_exits_before_command(redlock(server, {}), 69);
+  CHECK(contains(result.err, "memory"));
   CHECK(server.keys().empty());
 }
 
@@ -227,15 +235,17 @@ TEST_CASE("a read-only replica error exits 69 and is reported") {
   RedisServer replica({{"--replicaof", "127.0.0.1 " + std::to_string(master.port())}, "", 0});
   REQUIRE(
       wait_until([&replica] { return replica.info("replication", "master_link_status") == "up"; }));
-  const Refused refused(redlock(replica, {"--connect-timeout", "1s"}), 69);
-  CHECK(contains(refused.result.err, "replica"));
+  const ProcessResult result =
+      check_exits_before_command(redlock(replica, {"--connect-timeout", "1s"}), 69);
+  CHECK(contains(result.err, "replica"));
   CHECK(master.keys().empty());
 }
 
 TEST_CASE("a NOREPLICAS error exits 69 and is reported") {
   RedisServer server({{"--min-replicas-to-write", "1"}, "", 0});
-  const Refused refused(redlock(server, {"--connect-timeout", "1s"}), 69);
-  CHECK(contains(refused.result.err, "NOREPLICAS"));
+  const ProcessResult result =
+      check_exits_before_command(redlock(server, {"--connect-timeout", "1s"}), 69);
+  CHECK(contains(result.err, "NOREPLICAS"));
 }
 
 TEST_CASE("a redis:// URL that points to a Sentinel exits 78 and is diagnosed") {
@@ -252,8 +262,9 @@ TEST_CASE("a redis:// URL that points to a Sentinel exits 78 and is diagnosed") 
   REQUIRE(wait_until([&number, &own] {
     return contains(Launch({"redis-cli", "-p", number, "info", "server"}).run().out, own);
   }));
-  const Refused refused(redlock({"-r", "redis://127.0.0.1:" + number}), 78);
-  CHECK(contains(refused.result.err, "entinel"));
+  const ProcessResult result =
+      check_exits_before_command(redlock({"-r", "redis://127.0.0.1:" + number}), 78);
+  CHECK(contains(result.err, "entinel"));
 }
 
 TEST_CASE("a server that does not use the Redis protocol is rejected and its address reported") {
