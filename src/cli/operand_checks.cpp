@@ -12,6 +12,7 @@
 #include "base/launchers.h"
 #include "base/text.h"
 #include "cli/command_line.h"
+#include "cli/option_table.h"
 #include "cli/settings.h"
 #include "redis/url.h"
 
@@ -39,13 +40,11 @@ constexpr Subcommand kSubcommands[] = {
     {"version", "--version", 0},
 };
 
-/// Whether `line` has an option that only a run needs.
+/// Whether `line` has an option that shows that it is a run. A preset does not show that.
 bool has_run_option(const CommandLine& line) {
   return std::ranges::any_of(line.values, [](const auto& entry) {
-    return !entry.second.front().is_preset() &&
-           in_comma_list(entry.first->key(),
-                         "nonblock,wait,min-hold,once-per,max-run,kill-after,on-error,on-lost,"
-                         "result-file,metrics-file");
+    const auto& [option, values] = entry;
+    return option->has(kImpliesRun) && !values.front().is_preset();
   });
 }
 
