@@ -10,23 +10,23 @@ namespace redlock {
 namespace {
 
 struct Unit {
-  std::string_view names;
+  WordList names;
   std::int64_t ns;
 };
 
 constexpr std::int64_t kSecond = 1'000'000'000;
 /// As in systemd.time(7): a year has 365.25 days, and a month is a twelfth of it.
 constexpr Unit kUnits[] = {
-    {"ns,nsec", 1},
-    {"us,usec,\u00B5s,\u03BCs", 1'000},
-    {"ms,msec", 1'000'000},
-    {"s,sec,second,seconds", kSecond},
-    {"m,min,minute,minutes", 60 * kSecond},
-    {"h,hr,hour,hours", 3'600 * kSecond},
-    {"d,day,days", 86'400 * kSecond},
-    {"w,week,weeks", 604'800 * kSecond},
-    {"M,month,months", 2'629'800 * kSecond},
-    {"y,year,years", 31'557'600 * kSecond},
+    {{"ns", "nsec"}, 1},
+    {{"us", "usec", "\u00B5s", "\u03BCs"}, 1'000},
+    {{"ms", "msec"}, 1'000'000},
+    {{"s", "sec", "second", "seconds"}, kSecond},
+    {{"m", "min", "minute", "minutes"}, 60 * kSecond},
+    {{"h", "hr", "hour", "hours"}, 3'600 * kSecond},
+    {{"d", "day", "days"}, 86'400 * kSecond},
+    {{"w", "week", "weeks"}, 604'800 * kSecond},
+    {{"M", "month", "months"}, 2'629'800 * kSecond},
+    {{"y", "year", "years"}, 31'557'600 * kSecond},
 };
 
 /// The fraction of the unit that the `digits` after a decimal point denote, rounded up.
@@ -58,7 +58,7 @@ std::optional<Duration> take_part(std::string_view& text, bool is_first) {
   text.remove_prefix(name.size());
 
   for (const Unit& unit : kUnits) {
-    if (in_comma_list(is_entire_input ? "s" : trim_blanks(name), unit.names))
+    if (is_one_of(is_entire_input ? "s" : trim_blanks(name), unit.names))
       return Duration::nanoseconds(*whole) * unit.ns + fraction_of_unit(fraction, unit.ns);
   }
   return std::nullopt;

@@ -16,22 +16,34 @@ enum class Launcher {
 };
 
 inline Launcher launcher_of(std::string_view path) {
-  constexpr std::string_view kShells = "sh,bash,dash,zsh,ksh,ksh93,mksh,ash,fish,csh,tcsh";
-  constexpr std::string_view kInterpreters = "node,nodejs,deno,bun,luajit,java,pwsh,Rscript";
+  static constexpr WordList kShells = {"sh",   "bash", "dash", "zsh", "ksh", "ksh93",
+                                       "mksh", "ash",  "fish", "csh", "tcsh"};
+  static constexpr WordList kInterpreters = {"node",   "nodejs", "deno", "bun",
+                                             "luajit", "java",   "pwsh", "Rscript"};
   // Interpreters whose name may end in a version, as in python3.13. `node2` is more likely a host.
-  constexpr std::string_view kVersionedInterpreters = "python,pypy,perl,ruby,php,lua,tclsh";
-  constexpr std::string_view kWrappers =
-      "env,exec,sudo,doas,su,runuser,setpriv,gosu,su-exec,nice,ionice,chrt,taskset,numactl,nocache,"
-      "prlimit,timeout,time,nohup,setsid,stdbuf,unbuffer,chronic,cronic,flock,run-one,run-parts,"
-      "chroot,unshare,nsenter,systemd-run,systemd-cat,systemd-inhibit,xargs,xvfb-run,busybox,npx";
+  static constexpr WordList kVersionedInterpreters = {"python", "pypy", "perl", "ruby",
+                                                      "php",    "lua",  "tclsh"};
+  static constexpr WordList kWrappers = {"env",         "exec",        "sudo",
+                                         "doas",        "su",          "runuser",
+                                         "setpriv",     "gosu",        "su-exec",
+                                         "nice",        "ionice",      "chrt",
+                                         "taskset",     "numactl",     "nocache",
+                                         "prlimit",     "timeout",     "time",
+                                         "nohup",       "setsid",      "stdbuf",
+                                         "unbuffer",    "chronic",     "cronic",
+                                         "flock",       "run-one",     "run-parts",
+                                         "chroot",      "unshare",     "nsenter",
+                                         "systemd-run", "systemd-cat", "systemd-inhibit",
+                                         "xargs",       "xvfb-run",    "busybox",
+                                         "npx"};
 
   const std::string_view program = file_name_of(path);
-  if (in_comma_list(program, kShells)) return Launcher::shell;
-  if (in_comma_list(program, kWrappers)) return Launcher::wrapper;
+  if (is_one_of(program, kShells)) return Launcher::shell;
+  if (is_one_of(program, kWrappers)) return Launcher::wrapper;
   const std::string_view unversioned =
       program.substr(0, program.find_last_not_of("0123456789.") + 1);
   const bool interprets =
-      in_comma_list(program, kInterpreters) || in_comma_list(unversioned, kVersionedInterpreters);
+      is_one_of(program, kInterpreters) || is_one_of(unversioned, kVersionedInterpreters);
   return interprets ? Launcher::interpreter : Launcher::none;
 }
 

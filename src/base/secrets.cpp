@@ -150,7 +150,7 @@ bool is_storage_container(std::string_view text, std::string_view user) {
   const auto is_in_scheme = [](char c) { return is_letter(c) || is_digit(c); };
   const auto start = std::find_if_not(before.rbegin(), before.rend(), is_in_scheme).base();
 
-  return in_comma_list(ascii_lower({start, before.end()}), "abfs,abfss,wasb,wasbs") &&
+  return is_one_of(ascii_lower({start, before.end()}), {"abfs", "abfss", "wasb", "wasbs"}) &&
          user.size() <= kMaxNameSize &&
          user.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-") == kNone;
 }

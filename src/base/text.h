@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <charconv>
 #include <cstddef>
+#include <initializer_list>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -74,7 +75,17 @@ inline std::vector<std::string_view> split_words(std::string_view text,
   return words;
 }
 
-/// Whether `name` is an element of the comma-separated `list`.
+/// A fixed list of words. It does not own them: the braced list lives only as long as the variable,
+/// aggregate or parameter that it initializes. So a table of such lists needs plain structs as its
+/// rows; the constructor of std::pair would leave them dangling.
+using WordList = std::initializer_list<std::string_view>;
+
+constexpr bool is_one_of(std::string_view word, WordList words) {
+  return std::ranges::contains(words, word);
+}
+
+/// Whether `name` is an element of the comma-separated `list`. Use it only where the kernel, a
+/// server or a library defines that format, and otherwise is_one_of().
 inline bool in_comma_list(std::string_view name, std::string_view list) {
   while (!list.empty()) {
     if (take_field(list, ",") == name) return true;

@@ -114,7 +114,7 @@ void take_options(CLI::App& app, std::vector<std::string>& pending, CommandLine&
 }  // namespace
 
 bool CommandLine::has_separator() const {
-  return !rest.empty() && in_comma_list(rest.front(), "--,-c,--command");
+  return !rest.empty() && is_one_of(rest.front(), {"--", "-c", "--command"});
 }
 
 CommandLine parse_command_line(const std::vector<std::string>& args) {

@@ -70,7 +70,7 @@ std::string file_text(const OptionValue& value, const Option& option) {
 
   // Keep a '#' in a path, because "job #1" is a valid file name, but reject the ambiguous " # ".
   const bool is_cgroup_path = option.key() == "cgroup" && text.find('/') < text.find('#');
-  if (in_comma_list(option.value_name, "FILE,DIR") || is_cgroup_path) {
+  if (is_one_of(option.value_name, {"FILE", "DIR"}) || is_cgroup_path) {
     if (!text.contains(" # ")) return text;
     value.reject(
         "'#' may be part of the path; put the path in quotes, or the comment on a line of its own");

@@ -26,7 +26,7 @@ std::string unquote(std::string text, const Option& option) {
 
 /// Whether environment_values() or the server options read this variable.
 bool is_read_variable(std::string_view name) {
-  return in_comma_list(name, "REDLOCK_RUN_PASSWORD,REDLOCK_RUN_SENTINEL_PASSWORD") ||
+  return is_one_of(name, {"REDLOCK_RUN_PASSWORD", "REDLOCK_RUN_SENTINEL_PASSWORD"}) ||
          std::ranges::any_of(all_options(), [name](const Option& option) {
            return option.has_variable() && option.variable() == name;
          });
@@ -37,7 +37,8 @@ bool is_service_link(std::string_view name, std::string_view value) {
   if (name.ends_with("_SERVICE_HOST") || name.contains("_SERVICE_PORT")) return true;
 
   // Match NAME_PORT only with a value like tcp://HOST:PORT; a plain number was set by the user.
-  if (name.ends_with("_PORT") && in_comma_list(take_field(value, ":"), "tcp,udp,sctp")) return true;
+  if (name.ends_with("_PORT") && is_one_of(take_field(value, ":"), {"tcp", "udp", "sctp"}))
+    return true;
 
   // Match PORT followed by a number, as in REDLOCK_RUN_PORT_6379_TCP_ADDR.
   for (std::string_view previous; !name.empty();) {
@@ -50,7 +51,7 @@ bool is_service_link(std::string_view name, std::string_view value) {
 
 /// Whether the variable describes the program's download, as in a container image.
 bool is_about_download(std::string_view key, std::string_view value) {
-  return in_comma_list(key, "version,ver") || in_comma_list(take_field(value, ":"), "http,https");
+  return is_one_of(key, {"version", "ver"}) || is_one_of(take_field(value, ":"), {"http", "https"});
 }
 
 /// The end of the error for an unknown variable with this `key`, if that seems to be meant as a

@@ -21,23 +21,23 @@ namespace {
 
 /// An action that a user may type as a subcommand, such as `status` for `--status`.
 struct Subcommand {
-  std::string_view names;
+  WordList names;
   std::string_view usage;
   std::size_t max_operands;
 };
 
 constexpr Subcommand kSubcommands[] = {
-    {"status", "--status NAME", 1},
-    {"list", "--list [GLOB]", 1},
-    {"history", "--history [NAME]", 1},
-    {"break,unlock", "--break NAME", 1},
-    {"pause", "--pause DURATION NAME", 2},
-    {"resume,unpause", "--resume NAME", 1},
-    {"acknowledge", "--acknowledge NAME", 1},
-    {"forget", "--forget NAME", 1},
-    {"check", "--check", 1},
-    {"help", "--help", 0},
-    {"version", "--version", 0},
+    {{"status"}, "--status NAME", 1},
+    {{"list"}, "--list [GLOB]", 1},
+    {{"history"}, "--history [NAME]", 1},
+    {{"break", "unlock"}, "--break NAME", 1},
+    {{"pause"}, "--pause DURATION NAME", 2},
+    {{"resume", "unpause"}, "--resume NAME", 1},
+    {{"acknowledge"}, "--acknowledge NAME", 1},
+    {{"forget"}, "--forget NAME", 1},
+    {{"check"}, "--check", 1},
+    {{"help"}, "--help", 0},
+    {{"version"}, "--version", 0},
 };
 
 /// Whether `line` has an option that shows that it is a run. A preset does not show that.
@@ -60,8 +60,7 @@ bool fits_subcommand(const Subcommand& subcommand, std::vector<std::string> args
 
 void check_subcommand(Settings& settings, const CommandLine& line, const char* search_path) {
   const auto* const subcommand = std::ranges::find_if(
-      kSubcommands,
-      [&line](const Subcommand& each) { return in_comma_list(*line.name, each.names); });
+      kSubcommands, [&line](const Subcommand& each) { return is_one_of(*line.name, each.names); });
   if (subcommand == std::end(kSubcommands)) return;
 
   const std::string hint =
@@ -100,7 +99,7 @@ void check_misplaced_option(const CommandLine& line, const char* search_path) {
 bool is_relative_path(const std::string& name, const std::vector<std::string>& args) {
   if (name.starts_with('/')) return false;
   const std::size_t slash = name.find('/');
-  if (in_comma_list(name.substr(0, slash), ".,..")) return true;
+  if (is_one_of(name.substr(0, slash), {".", ".."})) return true;
 
   // Recognize a script that was started with `sh SCRIPT` and re-executes itself under the lock.
   const auto runs_script = [&name](const std::string& shell, const std::string& script) {

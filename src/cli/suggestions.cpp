@@ -1,7 +1,7 @@
 // Hints for unknown options, variables and configuration keys.
 #include <cstddef>
 #include <span>
-#include <utility>
+#include <string_view>
 #include <vector>
 
 #include "base/text.h"
@@ -11,17 +11,21 @@
 namespace redlock::cli {
 namespace {
 
-using Hint = std::pair<std::string_view, std::string_view>;
+struct Hint {
+  WordList names;
+  std::string_view text;
+};
 
-constexpr std::string_view kServerNames =
-    "--host,--hostname,--port,-p,--url,--server,--servers,--redis-url,--redis-host,--redis-port";
-constexpr std::string_view kPasswordNames = "--password,--pass,-a,--auth,--redis-password";
+constexpr WordList kServerNames = {"--host",       "--hostname",  "--port",    "-p",
+                                   "--url",        "--server",    "--servers", "--redis-url",
+                                   "--redis-host", "--redis-port"};
+constexpr WordList kPasswordNames = {"--password", "--pass", "-a", "--auth", "--redis-password"};
 
 /// Replaces the advice of kHints in the configuration file.
 constexpr Hint kFileHints[] = {
     {kServerNames, "use redis = redis://HOST:PORT"},
-    {"--key-prefix,--lock-prefix", "use prefix = STRING"},
-    {"--config-file", "a configuration file cannot include another"},
+    {{"--key-prefix", "--lock-prefix"}, "use prefix = STRING"},
+    {{"--config-file"}, "a configuration file cannot include another"},
     {kPasswordNames, "use redis = redis://:PASSWORD@HOST, or password-file = FILE"},
 };
 
@@ -29,19 +33,19 @@ constexpr Hint kFileHints[] = {
 constexpr Hint kHints[] = {
     {kServerNames, "use -r redis://HOST:PORT or REDLOCK_RUN_REDIS"},
     {kPasswordNames, "use --password-file FILE"},
-    {"--key-prefix,--lock-prefix", "use --prefix or REDLOCK_RUN_PREFIX"},
-    {"--config-file", "use --config or REDLOCK_RUN_CONFIG"},
-    {"--cron", "use --schedule EXPR on the command line"},
-    {"--config", "a configuration file cannot include another"},
-    {"-=", "a flag takes no value"},  // the remainder of `-q=1`
+    {{"--key-prefix", "--lock-prefix"}, "use --prefix or REDLOCK_RUN_PREFIX"},
+    {{"--config-file"}, "use --config or REDLOCK_RUN_CONFIG"},
+    {{"--cron"}, "use --schedule EXPR on the command line"},
+    {{"--config"}, "a configuration file cannot include another"},
+    {{"-="}, "a flag takes no value"},  // the remainder of `-q=1`
 };
 
 /// Complete messages for the options of flock(1) that cannot precede NAME.
 constexpr Hint kFlockErrors[] = {
-    {"-c,--command", "-c goes after NAME, as in: redlock-run job -c 'a && b'"},
+    {{"-c", "--command"}, "-c goes after NAME, as in: redlock-run job -c 'a && b'"},
     // Do not suggest --slots: its holders do not exclude a run without it.
-    {"-s,--shared", "there is no shared lock; omit -s or --shared to take the exclusive lock"},
-    {"-u,--unlock",
+    {{"-s", "--shared"}, "there is no shared lock; omit -s or --shared to take the exclusive lock"},
+    {{"-u", "--unlock"},
      "there is no descriptor form, and therefore no -u or --unlock: the lock is released when "
      "COMMAND exits; see \"Shell scripts\" in redlock-run-convert(7), or use --break NAME to "
      "remove the lock of another run"},
@@ -49,7 +53,7 @@ constexpr Hint kFlockErrors[] = {
 
 std::string_view find_hint(std::span<const Hint> hints, std::string_view option) {
   for (const auto& [names, hint] : hints) {
-    if (in_comma_list(option, names)) return hint;
+    if (is_one_of(option, names)) return hint;
   }
   return {};
 }

@@ -303,10 +303,11 @@ bool precedes_writes(std::string_view reason) {
   if (reason.ends_with(kWaitSuffix)) return false;
 
   // Redis raises these before a script starts, or at its first write.
-  constexpr std::string_view kCodes =
-      "LOADING,BUSY,MASTERDOWN,CLUSTERDOWN,TRYAGAIN,NOREPLICAS,MISCONF,OOM,READONLY,REDIRECT";
+  static constexpr WordList kCodes = {"LOADING",  "BUSY",       "MASTERDOWN", "CLUSTERDOWN",
+                                      "TRYAGAIN", "NOREPLICAS", "MISCONF",    "OOM",
+                                      "READONLY", "REDIRECT"};
   const ErrorRow* const row = find_row(reason);
-  return rejects_connection(reason) || (row != nullptr && in_comma_list(row->text, kCodes));
+  return rejects_connection(reason) || (row != nullptr && is_one_of(row->text, kCodes));
 }
 
 bool is_cross_slot(std::string_view error) {

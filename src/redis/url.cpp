@@ -5,7 +5,6 @@
 #include <sys/un.h>
 
 #include <algorithm>
-#include <array>
 #include <limits>
 #include <optional>
 #include <utility>
@@ -22,7 +21,7 @@ constexpr std::uint16_t kRedisPort = 6379;
 constexpr std::uint16_t kSentinelPort = 26379;
 
 struct Scheme {
-  std::string_view names;
+  WordList names;
   Url::Kind kind;
   bool tls;
   bool socket;
@@ -30,19 +29,34 @@ struct Scheme {
 };
 
 // If you add a scheme that takes a host, add it to ends_with_host_scheme() in base/secrets.cpp.
-constexpr std::array kSchemes = {
-    Scheme{"redis,valkey", Url::Kind::server, false, false, "redis://user:PASSWORD@host:6379/0"},
-    Scheme{"rediss,valkeys", Url::Kind::server, true, false, "rediss://user:PASSWORD@host:6379/0"},
-    Scheme{"unix,redis+unix,valkey+unix,redis+socket,redis-socket", Url::Kind::server, false, true,
-           "unix:///run/redis/redis.sock?db=0"},
-    Scheme{"redis+sentinel,valkey+sentinel", Url::Kind::sentinel, false, false,
-           "redis+sentinel://host1:26379,host2:26379,host3:26379/mymaster"},
-    Scheme{"rediss+sentinel,valkeys+sentinel", Url::Kind::sentinel, true, false,
-           "rediss+sentinel://host1:26379,host2:26379,host3:26379/mymaster"},
-    Scheme{"redis+cluster,valkey+cluster", Url::Kind::cluster, false, false,
-           "redis+cluster://user:PASSWORD@host1:6379,host2:6379"},
-    Scheme{"rediss+cluster,valkeys+cluster", Url::Kind::cluster, true, false,
-           "rediss+cluster://user:PASSWORD@host1:6379,host2:6379"},
+constexpr Scheme kSchemes[] = {
+    {{"redis", "valkey"}, Url::Kind::server, false, false, "redis://user:PASSWORD@host:6379/0"},
+    {{"rediss", "valkeys"}, Url::Kind::server, true, false, "rediss://user:PASSWORD@host:6379/0"},
+    {{"unix", "redis+unix", "valkey+unix", "redis+socket", "redis-socket"},
+     Url::Kind::server,
+     false,
+     true,
+     "unix:///run/redis/redis.sock?db=0"},
+    {{"redis+sentinel", "valkey+sentinel"},
+     Url::Kind::sentinel,
+     false,
+     false,
+     "redis+sentinel://host1:26379,host2:26379,host3:26379/mymaster"},
+    {{"rediss+sentinel", "valkeys+sentinel"},
+     Url::Kind::sentinel,
+     true,
+     false,
+     "rediss+sentinel://host1:26379,host2:26379,host3:26379/mymaster"},
+    {{"redis+cluster", "valkey+cluster"},
+     Url::Kind::cluster,
+     false,
+     false,
+     "redis+cluster://user:PASSWORD@host1:6379,host2:6379"},
+    {{"rediss+cluster", "valkeys+cluster"},
+     Url::Kind::cluster,
+     true,
+     false,
+     "rediss+cluster://user:PASSWORD@host1:6379,host2:6379"},
 };
 
 Error bad_url(std::string_view what, std::string_view example) {
@@ -54,7 +68,7 @@ const Scheme* find_scheme(std::string_view text) {
   if (end == std::string_view::npos) return nullptr;
   const std::string name = ascii_lower(text.substr(0, end));
   for (const Scheme& scheme : kSchemes) {
-    if (in_comma_list(name, scheme.names)) return &scheme;
+    if (is_one_of(name, scheme.names)) return &scheme;
   }
   return nullptr;
 }
@@ -165,36 +179,66 @@ ParseError parse_path(std::string_view path, Url& url) {
 // Query parameters of other Redis clients are accepted, so that an application's URL works.
 
 /// These parameters are ignored: they affect neither the location of the lock nor its security.
-constexpr std::string_view kTuningParameters =
-    "client_name,clientname,connectionname,protocol,family,encoding,decode_responses,persistent,"
-    "timeout,socket_timeout,socket_connect_timeout,connect_timeout,connecttimeout,dial_timeout,"
-    "read_timeout,write_timeout,read_write_timeout,socket_keepalive,health_check_interval,"
-    "retry_on_timeout,max_retries,min_retry_backoff,max_retry_backoff,max_connections,pool_size,"
-    "pool_timeout,min_idle_conns,max_idle_conns,conn_max_idle_time,conn_max_lifetime";
+constexpr WordList kTuningParameters = {"client_name",
+                                        "clientname",
+                                        "connectionname",
+                                        "protocol",
+                                        "family",
+                                        "encoding",
+                                        "decode_responses",
+                                        "persistent",
+                                        "timeout",
+                                        "socket_timeout",
+                                        "socket_connect_timeout",
+                                        "connect_timeout",
+                                        "connecttimeout",
+                                        "dial_timeout",
+                                        "read_timeout",
+                                        "write_timeout",
+                                        "read_write_timeout",
+                                        "socket_keepalive",
+                                        "health_check_interval",
+                                        "retry_on_timeout",
+                                        "max_retries",
+                                        "min_retry_backoff",
+                                        "max_retry_backoff",
+                                        "max_connections",
+                                        "pool_size",
+                                        "pool_timeout",
+                                        "min_idle_conns",
+                                        "max_idle_conns",
+                                        "conn_max_idle_time",
+                                        "conn_max_lifetime"};
 
-constexpr std::pair<std::string_view, std::string_view> kParameterReplacements[] = {
-    {"ssl_ca_certs,ssl[cafile]", "--cacert FILE"},
-    {"ssl_ca_path,ssl[capath]", "--cacertdir DIR"},
-    {"ssl_certfile,ssl[local_cert]", "--cert FILE"},
-    {"ssl_keyfile,ssl[local_pk]", "--key FILE"},
-    {"sni,ssl[peer_name]", "--sni HOST"},
-    {"auth,pass", "--password-file FILE"},
-    {"prefix,keyprefix,key_prefix,namespace", "--prefix STR"},
-    {"master_name,sentinelmasterid,redis_sentinel",
-     "redis+sentinel://HOST:PORT/MASTER (rediss+sentinel with TLS)"},
-    {"addr,redis_cluster", "redis+cluster://HOST:PORT,HOST:PORT (rediss+cluster with TLS)"},
+struct ParameterReplacement {
+  WordList names;
+  std::string_view replacement;
 };
 
-constexpr std::string_view kTlsParameters =
-    "ssl,tls,ssl_cert_reqs,ssl_check_hostname,verifypeer,ssl[verify_peer],skip_verify";
+constexpr ParameterReplacement kParameterReplacements[] = {
+    {{"ssl_ca_certs", "ssl[cafile]"}, "--cacert FILE"},
+    {{"ssl_ca_path", "ssl[capath]"}, "--cacertdir DIR"},
+    {{"ssl_certfile", "ssl[local_cert]"}, "--cert FILE"},
+    {{"ssl_keyfile", "ssl[local_pk]"}, "--key FILE"},
+    {{"sni", "ssl[peer_name]"}, "--sni HOST"},
+    {{"auth", "pass"}, "--password-file FILE"},
+    {{"prefix", "keyprefix", "key_prefix", "namespace"}, "--prefix STR"},
+    {{"master_name", "sentinelmasterid", "redis_sentinel"},
+     "redis+sentinel://HOST:PORT/MASTER (rediss+sentinel with TLS)"},
+    {{"addr", "redis_cluster"}, "redis+cluster://HOST:PORT,HOST:PORT (rediss+cluster with TLS)"},
+};
+
+constexpr WordList kTlsParameters = {
+    "ssl",        "tls", "ssl_cert_reqs", "ssl_check_hostname", "verifypeer", "ssl[verify_peer]",
+    "skip_verify"};
 
 constexpr const char* kParameterConflict = "contradicts another part of the URL";
 
 ParseError apply_tls_parameter(std::string_view name, std::string_view value, Url& url) {
   // Treat Python's CERT_OPTIONAL as true, because for a client it means the same as CERT_REQUIRED.
-  const bool enabled =
-      in_comma_list(value, "true,1,yes,on,full,required,cert_required,optional,cert_optional");
-  if (!enabled && !in_comma_list(value, "false,0,no,off,none,cert_none")) {
+  const bool enabled = is_one_of(value, {"true", "1", "yes", "on", "full", "required",
+                                         "cert_required", "optional", "cert_optional"});
+  if (!enabled && !is_one_of(value, {"false", "0", "no", "off", "none", "cert_none"})) {
     return name == "ssl_cert_reqs" ? "must be required or none" : "must be true or false";
   }
 
@@ -217,12 +261,11 @@ ParseError apply_tls_parameter(std::string_view name, std::string_view value, Ur
 /// library. `name` is in lower case and `value` is decoded. On failure, returns the end of a
 /// sentence about the parameter, which contains neither of them.
 ParseError apply_query_parameter(std::string_view name, const std::string& value, Url& url) {
-  if (in_comma_list(name, kTuningParameters)) return std::nullopt;
-  if (in_comma_list(name, kTlsParameters))
-    return apply_tls_parameter(name, ascii_lower(value), url);
+  if (is_one_of(name, kTuningParameters)) return std::nullopt;
+  if (is_one_of(name, kTlsParameters)) return apply_tls_parameter(name, ascii_lower(value), url);
 
   // If you add an alias of `password` here, add it to find_url_passwords(), or it is not hidden.
-  if (in_comma_list(name, "user,username,password")) {
+  if (is_one_of(name, {"user", "username", "password"})) {
     if (value.empty()) return std::nullopt;
     if (name == "password" && !url.password) url.password.emplace();
     std::string& credential = name == "password" ? *url.password : url.user;
@@ -232,8 +275,7 @@ ParseError apply_query_parameter(std::string_view name, const std::string& value
   }
 
   for (const auto& [names, replacement] : kParameterReplacements) {
-    if (in_comma_list(name, names))
-      return std::string("is not supported; use ").append(replacement);
+    if (is_one_of(name, names)) return std::string("is not supported; use ").append(replacement);
   }
   return "is not supported; remove it";
 }
@@ -251,7 +293,7 @@ ParseError parse_query(std::string_view query, bool has_db, Url& url) {
     const auto value = percent_decode(field);
     if (!value) return kBadPercent;
 
-    if (in_comma_list(name, "db,database,virtual_host")) {
+    if (is_one_of(name, {"db", "database", "virtual_host"})) {
       const std::uint32_t previous = url.db;
       if (ParseError error = parse_db(*value, url)) return error;
       if (has_db && url.db != previous) return "it specifies two different databases";
@@ -395,7 +437,7 @@ Result<Url> parse_url(std::string_view text) {
   const Scheme* const scheme = find_scheme(text);
   const ParseError white_space = white_space_error(text);
   if (white_space && (scheme == nullptr || text.contains(' ')))
-    return bad_url(*white_space, kSchemes.front().example);
+    return bad_url(*white_space, kSchemes[0].example);
 
   if (scheme != nullptr) {
     Url url{.kind = scheme->kind, .tls = scheme->tls};
@@ -409,7 +451,7 @@ Result<Url> parse_url(std::string_view text) {
   return bad_url(
       "it must begin with redis://, rediss:// (TLS), unix://, redis+sentinel:// or "
       "redis+cluster://",
-      has_scheme ? kSchemes.front().example : "redis://localhost:6379");
+      has_scheme ? kSchemes[0].example : "redis://localhost:6379");
 }
 
 }  // namespace redlock::redis

@@ -68,7 +68,7 @@ int execve_error(const std::string& path, int depth) {
 int env_program_error(const std::string& path, int depth) {
   const std::string line = depth < kMaxInterpreterDepth ? interpreter_line(path) : "";
   std::string_view rest = line;
-  if (!in_comma_list(take_field(rest, " \t"), "/usr/bin/env,/bin/env")) return 0;
+  if (!is_one_of(take_field(rest, " \t"), {"/usr/bin/env", "/bin/env"})) return 0;
   const std::string program(trim_blanks(rest));
 
   // Check only a bare program name in an explicit PATH, because versions of env differ in the rest.

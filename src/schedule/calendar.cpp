@@ -19,16 +19,21 @@ namespace {
 constexpr std::string_view kUseCalendar =
     "use a calendar expression such as 'Mon..Fri *-*-* 02:30' or 'daily', or five cron fields";
 
-constexpr std::array<std::pair<std::string_view, std::string_view>, 8> kKeywords = {{
-    {"minutely", "*:*"},
-    {"hourly", "*:00"},
-    {"daily", "00:00"},
-    {"weekly", "Mon"},
-    {"monthly", "*-01"},
-    {"quarterly", "01,04,07,10-01"},
-    {"semiannually,semi-annually,biannually,bi-annually", "01,07-01"},
-    {"yearly,annually,anually", "01-01"},
-}};
+struct Keyword {
+  WordList names;
+  std::string_view meaning;
+};
+
+constexpr Keyword kKeywords[] = {
+    {{"minutely"}, "*:*"},
+    {{"hourly"}, "*:00"},
+    {{"daily"}, "00:00"},
+    {{"weekly"}, "Mon"},
+    {{"monthly"}, "*-01"},
+    {{"quarterly"}, "01,04,07,10-01"},
+    {{"semiannually", "semi-annually", "biannually", "bi-annually"}, "01,07-01"},
+    {{"yearly", "annually", "anually"}, "01-01"},
+};
 
 /// The names of the weekdays. Monday comes first, as in the range `Mon..Sun`.
 constexpr std::array<std::string_view, 7> kWeekdayNames = {
@@ -230,7 +235,7 @@ Result<ParsedSchedule> parse_calendar(std::string_view text) {
   }
 
   for (const auto& [keywords, meaning] : kKeywords) {
-    if (!in_comma_list(ascii_lower(words[0]), keywords)) continue;
+    if (!is_one_of(ascii_lower(words[0]), keywords)) continue;
     if (words.size() > 1) {
       return Error{fmt::format("unexpected {} after {}; {}", quote(words[1]), quote(words[0]),
                                kUseCalendar)};
@@ -247,7 +252,7 @@ Result<ParsedSchedule> parse_calendar(std::string_view text) {
 bool is_calendar_keyword(std::string_view text) {
   const std::string word = ascii_lower(text);
   return std::ranges::any_of(kKeywords,
-                             [&word](const auto& row) { return in_comma_list(word, row.first); });
+                             [&word](const Keyword& row) { return is_one_of(word, row.names); });
 }
 
 }  // namespace redlock::schedule

@@ -48,7 +48,7 @@ Result<std::string> named_zone(std::string_view variable, std::string_view name)
 }  // namespace
 
 bool is_utc_name(std::string_view name) {
-  return in_comma_list(name, "UTC,Etc/UTC,GMT,Etc/GMT");
+  return is_one_of(name, {"UTC", "Etc/UTC", "GMT", "Etc/GMT"});
 }
 
 std::string zone_path(std::string_view name) {

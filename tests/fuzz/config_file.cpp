@@ -91,7 +91,7 @@ void fuzz_config_file(std::string_view text) {
   RR_ASSERT(listed(values).size() == count_assignments(text));
   bool names_file = false;
   for (const auto& [option, given] : *values) {
-    names_file = names_file || in_comma_list(option->value_name, "FILE,DIR");
+    names_file = names_file || is_one_of(option->value_name, {"FILE", "DIR"});
     // Nothing is expanded or unescaped.
     for (const cli::OptionValue& value : given) RR_ASSERT(text.contains(value.text));
   }
