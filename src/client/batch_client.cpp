@@ -9,6 +9,7 @@
 
 #include "client/master_connection.h"
 #include "core/deadlines.h"
+#include "redis/errors.h"
 #include "redis/sentinel.h"
 #include "store/lock_status.h"
 
@@ -314,11 +315,6 @@ class ServerQueries {
   std::list<RoutedQuery> queries_;
 };
 
-bool is_unknown_command(const Reply& reply) {
-  return reply.kind == Reply::Kind::error &&
-         redis::classify_error(reply.text).cause == redis::Failure::Cause::unknown_command;
-}
-
 }  // namespace
 
 BatchClient::BatchClient(const redis::ServerConfig& servers, const core::Timing& timing,
@@ -396,7 +392,11 @@ Query::Batch Pipeline::next(const std::vector<Reply>& replies, Duration took) {
   elapsed_ = took;
   if (!replies.empty()) {
     const std::vector<OnReply> callbacks = std::exchange(callbacks_, {});
-    if (routing != Routing::none && std::ranges::any_of(replies, is_unknown_command)) check_role();
+    const auto lacks_command = [](const Reply& reply) {
+      return reply.kind == Reply::Kind::error && redis::is_unknown_command(reply.text);
+    };
+    if (routing != Routing::none && std::ranges::any_of(replies, lacks_command)) check_role();
+
     auto reply = replies.begin();
     for (const OnReply& callback : callbacks) callback(*reply++);
   }
