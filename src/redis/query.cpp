@@ -1,5 +1,6 @@
 #include "redis/query.h"
 
+#include <functional>
 #include <utility>
 
 #include "base/printable.h"
@@ -12,9 +13,8 @@ Query::Query(const IoContext& io, const Endpoint& node, SessionOptions options, 
     : node_(node),
       next_(std::move(next)),
       done_(std::move(done)),
-      session_(
-          std::make_unique<Session>(io, node, std::move(options),
-                                    [this](const Session::Events& events) { on_events(events); })),
+      session_(std::make_unique<Session>(io, node, std::move(options),
+                                         std::bind_front(&Query::on_events, this))),
       alarm_(io.loop, [this] { on_alarm(); }) {}
 
 void Query::start(Duration timeout, bool allows_stale) {
@@ -34,7 +34,7 @@ std::string Query::pending() const {
   return session_ ? session_->pending() : "no reply";
 }
 
-void Query::on_events(const Session::Events& events) {
+void Query::on_events(Session::Events events) {
   if (events.ready) {
     certificates_ = session_->certificates();
     if (batch_.empty()) {
@@ -44,15 +44,15 @@ void Query::on_events(const Session::Events& events) {
     }
   }
 
-  for (const Reply& reply : events.replies) {
+  for (Reply& reply : events.replies) {
     if (!session_) return;
     if (!rejection_ && reply.kind == Reply::Kind::error && rejects_connection(reply.text))
       rejection_ = classify_unexpected(reply);
-    replies_.push_back(reply);
+    replies_.push_back(std::move(reply));
     if (replies_.size() < batch_.size()) continue;
 
     const std::vector<Reply> replies = std::exchange(replies_, {});
-    if (session_->can_authenticate() && requires_authentication(reply.text)) {
+    if (session_->can_authenticate() && requires_authentication(replies.back().text)) {
       alarm_.set(TimePoint::never());
       rejection_.reset();
       session_->authenticate();

@@ -42,7 +42,7 @@ class Query {
   const Certificates& certificates() const { return certificates_; }
 
  private:
-  void on_events(const Session::Events& events);
+  void on_events(Session::Events events);
   void on_alarm();
   void next_batch(const std::vector<Reply>& replies);
   void send_batch();

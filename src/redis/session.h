@@ -72,7 +72,7 @@ class Session {
     /// The failure of all pending commands. This is the last event.
     std::optional<Failure> end = {};
   };
-  using Listener = std::function<void(const Events&)>;
+  using Listener = std::function<void(Events)>;
 
   Session(const IoContext& io, Endpoint endpoint, SessionOptions options, Listener listener);
 
@@ -120,7 +120,7 @@ class Session {
   void become_ready();
   std::optional<Failure> check_setup_reply(SetupStep setup, const Reply& reply) const;
   std::string timeout_text(Duration waited) const;
-  void report(const Events& events);
+  void report(Events events);
   void end(Failure failure);
 
   const IoContext io_;

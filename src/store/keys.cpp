@@ -68,24 +68,25 @@ std::string tagged_key(const LockKey& key, std::string_view open) {
 /// Returns the lock name for `key` like name_of(), even if make_lock_key() would reject that name.
 std::optional<std::string> unchecked_name_of(std::string_view key, std::string_view prefix) {
   std::string text(key);
-  const std::size_t close = text.rfind("}#");
-  if (text.starts_with("{" + std::string(prefix)) && close != std::string::npos) {
+  if (key.starts_with('{') && key.substr(1).starts_with(prefix) && key.contains("}#")) {
+    const std::size_t close = text.rfind("}#");
     text = text.substr(1, close - 1) + text.substr(close + 1);
     // Keep the braces as part of the name, unless key_in_cluster() would have added them.
     if (key_in_cluster(LockKey(text)).get() != key) text = key;
   }
 
   if (!text.starts_with(prefix) || text == prefix) return std::nullopt;
-  return text.substr(prefix.size());
+  text.erase(0, prefix.size());
+  return text;
 }
 
 /// The lock under `prefix` whose auxiliary keys start with `stem`.
 std::optional<LockKey> lock_of_stem(std::string_view stem, std::string_view prefix) {
   for (const std::string_view text : {without_braces(stem), stem}) {
-    LockKey key{std::string(text)};
-    if (auxiliary_key(key, "") == stem && auxiliary_suffix(text).empty() &&
-        unchecked_name_of(text, prefix))
-      return key;
+    // A key is its own stem only if it has a hash tag.
+    if (text == stem && !has_hash_tag(stem)) continue;
+    if (auxiliary_suffix(text).empty() && unchecked_name_of(text, prefix))
+      return LockKey(std::string(text));
   }
   return std::nullopt;
 }
