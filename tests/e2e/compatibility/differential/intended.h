@@ -53,7 +53,7 @@ inline std::vector<Intended> intended_differences() {
            return job.days_ago > 90 && (job.past == Past::id_done || job.past == Past::id_failed);
          };
          if (c.step.is_run() || std::ranges::none_of(c.scenario.jobs, is_expired)) return;
-         if (!c.step.has_any({"--history", "--status", "--acknowledge"})) return;
+         if (!c.step.has_any({"--history", "--status", "--acknowledge", "--forget"})) return;
          // As for any known job without a schedule, --overdue then exits with 78.
          const bool lacks_schedule = c.step.has("--overdue") && c.now.status == exit_with(78);
          if (c.now.status == c.old.status || lacks_schedule) c.old = c.now;
