@@ -140,7 +140,6 @@ expect b's job begins by 6s
 )");
 }
 
-}  // namespace
 TEST_CASE("a waiter that is cut off just before its timeout reports the last holder") {
   // b gets its key too late and hands it over to a, which cannot use the reservation.
   CHECK_SCENARIO(R"(
@@ -156,4 +155,20 @@ expect 0 jobs
 )");
 }
 
+TEST_CASE("a waiter that is cut off as it leaves the queue reports the last holder") {
+  // As above, but the server has replied to all attempts of a.
+  CHECK_SCENARIO(R"(
+nodes 1   ttl 3s   hosts 2
+0s      node 1 replies 1.3s late
+0s      b runs a job of 1s, without waiting
+0.1s    node 1 replies 0s late
+1.18s   a runs a job of 1s, waiting 0.1s
+1.275s  a's requests reach node 1 1s late
+expect a ends with held
+expect b ends with held
+expect 0 jobs
+)");
+}
+
+}  // namespace
 }  // namespace redlock::sim

@@ -170,6 +170,10 @@ class Checks {
     std::size_t without_fallback = 0;  ///< ended in an outage, and without an excuse
     bool job_ran = false;
     std::set<std::uint32_t> taken_slots = {};  ///< a key of no contender was seen in these
+    /// By name: the waiters whose reservation another run has seen, and those that have exited
+    /// without a reply to their release.
+    std::set<std::string> reserved_for = {};
+    std::set<std::string> left_unconfirmed = {};
   };
   /// A key that a server has lost but its holder may still rely on.
   struct LostKey {
@@ -197,6 +201,7 @@ class Checks {
                      const std::string& holder);
   void check_held(const Host& host);
   bool may_miss_silently(const Host& host);
+  bool was_blocked_by_departed_waiter() const;
   void leave_contest(const Host& host, const core::Verdict& verdict);
   void check_missed_run(const Host& host);
   // checks_on_error.cpp

@@ -53,6 +53,7 @@ void Checks::record_rejection(const Host& host, std::size_t server, const core::
   }
 
   if (is_held) run.last_held = world_.schedule.now();
+  if (is_held && token.ends_with(".0")) contest_.reserved_for.insert(outcome.holder.id);
   if (is_held && world_.plan.slots == 1) record_holder(host, server, 0, outcome.holder.id);
   for (std::uint32_t slot = 0; slot < outcome.holder.slots.size(); ++slot) {
     const std::string& holder = outcome.holder.slots[slot];
@@ -125,6 +126,14 @@ bool Checks::may_miss_silently(const Host& host) {
   return (has_link_fault || is_aborted) && now < run.last_held + kMaxHolderAge;
 }
 
+/// The same limit, if a server has stopped replying only when the waiter left the queue. It can
+/// then still reserve the lock for that waiter.
+bool Checks::was_blocked_by_departed_waiter() const {
+  return std::ranges::any_of(contest_.left_unconfirmed, [this](const std::string& run) {
+    return contest_.reserved_for.contains(run);
+  });
+}
+
 /// The first and the second guarantee.
 void Checks::leave_contest(const Host& host, const core::Verdict& verdict) {
   const bool has_free_slot = contest_.taken_slots.size() < world_.plan.slots;
@@ -134,9 +143,13 @@ void Checks::leave_contest(const Host& host, const core::Verdict& verdict) {
   const std::optional<Duration>& late_in = host.command().late_in;
   const bool is_late = late_in && host.began() + *late_in <= world_.schedule.now();
 
+  const auto has_pending = [](const ServerState& server) { return !server.pending.empty(); };
+  if (std::ranges::any_of(state_of(host).servers, has_pending))
+    contest_.left_unconfirmed.insert(run_name(host.run_id()));
+
   const bool is_skipped =
       verdict.ending == core::Ending::held && !is_late && !may_miss_silently(host);
-  if (is_skipped && ++contest_.skipped == contest_.started) {
+  if (is_skipped && ++contest_.skipped == contest_.started && !was_blocked_by_departed_waiter()) {
     violate(Check::silent_miss, "all contenders report a holder, and none has run the job");
   }
 
