@@ -185,7 +185,6 @@ TEST_CASE("an acknowledgment of the previous release stays valid, also after a p
   time.advance_to(2 * kHour);
   CHECK_EXIT(time.run({"--pause", "1m", "job"}), exit_with(0));
   CHECK(time.run({"--acknowledge", "job"}).out == "job: nothing to acknowledge\n");
-  CHECK(contains(time.run({"--status", "job"}).out, " by an unknown user\n"));
   CHECK(time.monitor() == exit_with(0));
 }
 
@@ -224,7 +223,6 @@ TEST_CASE("each pause of the previous release is ended by its user, with its arg
   control(Version::previous, "root", {"job", "true"});
   for (const auto& [user, argument] : pauses)
     control(Version::previous, user, {"--pause", "1h", argument});
-  // This leaves the line of an ended pause.
   control(Version::previous, "carol", {"--resume", "jo*"});
   CHECK(nlohmann::json::parse(time.run({"--json", "--status", "job"}).out).at("pauses").size() ==
         3);

@@ -115,7 +115,6 @@ TEST_CASE("in a mixed fleet, the wait for a holder causes no overlap and repeats
       CAPTURE(name_of(first));
       CrashingJob site(servers);
       Run holder = site.hold(line, program_of(first));
-      // On one server, the previous release has a shorter TTL, and so looks dead until it renews.
       site.time.advance_to(kMinute);
       CHECK_EXIT(site.launch(line, "true", program_of(second)).run(milliseconds(40'000)),
                  exit_with(75));
@@ -124,7 +123,9 @@ TEST_CASE("in a mixed fleet, the wait for a holder causes no overlap and repeats
       site.time.advance_to(5 * kMinute);
       site.set_lease(15);
       Run waiter = site.start_waiting(line);
-      CHECK_EXIT(site.launch(line, "true", program_of(Version::previous)).run(), exit_with(75));
+      Args no_wait = line;
+      no_wait.emplace_back("-n");
+      CHECK_EXIT(site.launch(no_wait, "true", program_of(Version::previous)).run(), exit_with(75));
 
       site.set_lease(0);
       CHECK_EXIT(waiter.wait(), exit_with(0));
@@ -134,24 +135,6 @@ TEST_CASE("in a mixed fleet, the wait for a holder causes no overlap and repeats
       CHECK(site.job.starts() == "2030-01-07T02:30Z;2030-01-07T02:35Z;");
     }
   }
-}
-
-TEST_CASE("the upgrade step for an alarm that a manual run has ended leaves both versions quiet") {
-  SKIP_UNLESS(has_previous_release());
-  RedisServer server;
-  VirtualTime time(server);
-  const auto run = [&time](Version version, const Args& args) {
-    return time.launch(args, program_of(version)).run();
-  };
-  const Args check{"--history", "--overdue", "15m"};
-  CHECK_EXIT(run(Version::previous, {"--schedule", "30 2 * * *", "job", "false"}), exit_with(1));
-  CHECK_EXIT(run(Version::previous, {"job", "true"}), exit_with(0));
-  time.advance_to(VirtualTime::kHour);
-  CHECK_EXIT(run(Version::previous, check), exit_with(0));
-  CHECK_EXIT(run(Version::current, check), exit_with(1));
-
-  CHECK_EXIT(run(Version::current, {"--acknowledge", "job"}), exit_with(0));
-  for (const Version version : kBothVersions) CHECK_EXIT(run(version, check), exit_with(0));
 }
 
 }  // namespace

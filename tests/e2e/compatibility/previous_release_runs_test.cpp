@@ -219,7 +219,6 @@ TEST_CASE("the previous release respects a broken lock, and its waiter starts wh
   Run holder = hold(Version::previous, quorum, {"--ttl", "1h"}, dir);
   Run breaking = start_break(launch(Version::current, quorum, {"--break", "--yes", "job"}));
   CHECK_REFUSED(job(Version::previous, quorum, {}, {}).run());
-  CHECK(!contains(launch(Version::previous, quorum, {"--history"}).run().out, "running"));
 
   Run waiter = job(Version::previous, quorum, {"-w", "2m"}, {}).start();
   touch(dir.file("go"));

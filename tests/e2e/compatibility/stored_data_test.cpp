@@ -56,6 +56,19 @@ TEST_CASE("this version reads and writes each state that a release has stored") 
   }
 }
 
+TEST_CASE("the line that 2.0.0 has left for an ended pause is ignored") {
+  RedisServer server;
+  Site site(server, server.url(), binary());
+  site.run({"job", "true"});
+  site.run({"--pause", "1h", "*"});
+  server.command({"APPEND", "{lock:job}:pause{lock:job}:fence",
+                  "\n0 jo* paused by web1 [carol: ]:823:1799420081"});
+
+  CHECK(site.json({"--status", "job"}, 75).at("pauses").size() == 1);
+  site.run({"--resume", "*"});
+  site.run({"job", "true"});
+}
+
 TEST_CASE("a fixture of this version passes the same checks") {
   Servers servers;
   const Json fixture = record_fixture(servers);

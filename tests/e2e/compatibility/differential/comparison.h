@@ -1,7 +1,6 @@
 // Compares one step of the previous release with the same step of this version.
 #pragma once
 
-#include <regex>
 #include <string>
 
 #include "e2e/compatibility/differential/observation.h"
@@ -46,22 +45,6 @@ struct Comparison {
   void allow_members(const std::string& prefix) {
     std::erase_if(old.members,
                   [&](const auto& member) { return member.first.starts_with(prefix); });
-  }
-  /// Allows the due time to differ, with the alarm, the missed times and the state of the job.
-  void allow_other_due_time() {
-    const std::regex member("due|missed|job_state");
-    std::erase_if(old.members, [&](const auto& m) { return std::regex_search(m.first, member); });
-    if (step.has("--overdue")) {
-      old.status = now.status;
-      old.output = now.output;
-    }
-
-    const std::regex state_column("  (ok|late|missed|failed|running)  ");
-    for (Words* const output : {&old.output, &now.output}) {
-      for (std::string& line : *output) line = std::regex_replace(line, state_column, "  STATE  ");
-      for (const char* const phrase : {"overdue by ", "missed ", "the last run had no --schedule"})
-        erase_lines(*output, phrase);
-    }
   }
   void allow_new_error(const std::string& phrase) {
     if (old.errors.empty()) erase_lines(now.errors, phrase);

@@ -94,10 +94,6 @@ struct Job {
   bool was_held() const {
     return past == Past::held || past == Past::slot_held || past == Past::scheduled_held;
   }
-  bool has_schedule() const {
-    return past == Past::scheduled_done || past == Past::scheduled_failed ||
-           past == Past::scheduled_held;
-  }
   bool has_died() const { return was_held() && days_ago > 0; }
   bool may_block() const {
     if (past == Past::foreign_key || past == Past::paused) return true;

@@ -372,6 +372,10 @@ inline const std::map<std::string, void (*)(Site&, int format)> kChecks{
     {"acknowledged",
      [](Site& s, int) {
        CHECK(outcomes_of(s) == Args{"failure"});
+       // Releases before 3.0.0 have not stored the user.
+       const std::string record = s.server.get("{lock:job}:once{lock:job}:fence").value();
+       const std::string user = contains(record, "operator") ? "operator" : "an unknown user";
+       CHECK(contains(s.run({"--status", "job"}).out, " by " + user));
        s.run(kMonitor);
        s.time.advance_to(kDay);
        s.run(scheduled(s, "false"), 1);
