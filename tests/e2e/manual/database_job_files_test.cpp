@@ -2,7 +2,6 @@
 #include <doctest/doctest.h>
 
 #include <string>
-#include <vector>
 
 #include "e2e/manual/database_job_hosts.h"
 #include "e2e/manual/database_servers.h"
@@ -31,41 +30,29 @@ SqlJob as_pasted_from_man(SqlJob job) {
   return job;
 }
 
-/// Each of `files` must write one row, both with the bare `client` and with the recipe.
-void check_existing_files(const DatabaseServer& database, const std::string& client,
-                          const std::vector<std::string>& files) {
-  for (const std::string& file : files) {
-    INFO(file);
-    CHECK_EXIT(Hosts(database, {"", file}).shell(client + " < job.sql").run(), exit_with(0));
-    REQUIRE(database.rows() == 1);
+TEST_CASE("the script works as it is pasted from man") {
+  SKIP_UNLESS(full_size());
+  const Kind kind = each_kind();
+  SKIP_UNLESS(is_installed(kind));
+  const DatabaseServer database(kind);
+  const Hosts hosts(database, as_pasted_from_man(with_key(database)));
+  database.finish_inserts();
 
-    const SqlJob job = with_key(database, file);
-    for (const SqlJob& copy : {job, as_pasted_from_man(job)}) {
-      INFO(copy.script);
-      check_silent_success(database, Hosts(database, copy));
-    }
-  }
+  check_silent_success(database, hosts);
 }
 
-TEST_CASE("MariaDB: the work of a file is committed, however the file begins or ends") {
+TEST_CASE("a statement without its semicolon takes COMMIT as an alias, as the manual warns") {
   SKIP_UNLESS(full_size());
-  SKIP_UNLESS(has_mariadb());
-  const std::string insert = "INSERT INTO invoice SELECT n FROM staging";
-  const std::string byte_order_mark = "\xEF\xBB\xBF";
-  const DatabaseServer database(Kind::mariadb);
-  database.execute("CREATE VIEW staging AS SELECT 1 AS n");
+  const Kind kind = each_kind();
+  SKIP_UNLESS(is_installed(kind));
+  const DatabaseServer database(kind);
+  database.execute("CREATE VIEW due AS SELECT 1 AS amount");
+  const std::string insert = "INSERT INTO invoice SELECT * FROM due";
 
-  check_existing_files(database, "mariadb",
-                       {
-                           insert + "\n",
-                           insert,
-                           insert + " WHERE n > 0\n",
-                           insert + ";\nexit\n",
-                           insert + ";\n\\q\n",
-                           insert + ";\n/* an unclosed comment\n",
-                           byte_order_mark + insert + ";\n",
-                           "DELIMITER //\nBEGIN NOT ATOMIC " + insert + "; END //\n",
-                       });
+  check_silent_success(database, Hosts(database, with_key(database, insert + ";")));
+
+  CHECK_EXIT(Hosts(database, with_key(database, insert)).host().run(), exit_with(0));
+  CHECK(database.rows() == 0);
 }
 
 // Without these variables, a file that uses them would silently match no rows.
@@ -79,14 +66,20 @@ TEST_CASE("MariaDB: a file can use @job and @occurrence") {
   check_silent_success(database, Hosts(database, with_key(database, file)));
 }
 
-TEST_CASE("PostgreSQL: the work of a file is committed, however the file ends") {
+// By default, the client continues after an error in a file that it reads with `source`.
+TEST_CASE("MariaDB: a key in an included file prevents a repetition") {
   SKIP_UNLESS(full_size());
-  SKIP_UNLESS(has_postgresql());
-  const std::string insert = "INSERT INTO invoice SELECT 1";
+  SKIP_UNLESS(has_mariadb());
+  const DatabaseServer database(Kind::mariadb);
+  const TempDir dir;
+  const SqlJob job = with_key(database);
+  Hosts hosts(database, {job.script, "source " + dir.write("included.sql", job.file) + "\n"});
+  database.finish_inserts();
+  check_silent_success(database, hosts);
 
-  check_existing_files(
-      DatabaseServer(Kind::postgresql), "psql",
-      {insert + "\n", insert + ";\n\\q\n", "DO $$ BEGIN " + insert + "; END $$;\n"});
+  hosts.lose_lock_data();
+  check_refused_by_key(database, hosts.host().run());
+  CHECK_SAFETY(database.rows() == 1);
 }
 
 // --- failures ------------------------------------------------------------------------------------
@@ -125,18 +118,34 @@ TEST_CASE("MariaDB: a failed statement does not count as done") {
   check_failed_statement(DatabaseServer(Kind::mariadb), "source");
 }
 
-TEST_CASE("an error in the last statement commits nothing, with or without a semicolon") {
+TEST_CASE("MariaDB: a failed statement commits nothing even if the option file has force") {
+  SKIP_UNLESS(full_size());
+  SKIP_UNLESS(has_mariadb());
+  const DatabaseServer database(Kind::mariadb);
+  database.set_mariadb_client_option("force");
+  const Hosts hosts(database, with_key(database, kInsert + ";\nDELETE FROM misspelled;"));
+
+  check_failure_and_retry(database, hosts, hosts.host(), "misspelled");
+}
+
+TEST_CASE("after a failure behind the key's transaction, a retry does not do the rest") {
   SKIP_UNLESS(full_size());
   const Kind kind = each_kind();
   SKIP_UNLESS(is_installed(kind));
   const DatabaseServer database(kind);
-  if (kind == Kind::mariadb) database.set_mariadb_client_option("force");
+  SqlJob job = with_key(database);
+  job.file += "INSERT INTO report VALUES (1);\n";
+  const Hosts hosts(database, job);
+  database.finish_inserts();
 
-  for (const std::string last : {"DELETE FROM misspelled;\n", "DELETE FROM misspelled\n"}) {
-    INFO(last);
-    const Hosts hosts(database, with_key(database, kInsert + ";\n" + last));
-    check_failure_and_retry(database, hosts, hosts.host(), "misspelled");
-  }
+  const ProcessResult failed = hosts.host().run();
+  CHECK(failed.termination != exit_with(0));
+  CHECK_MESSAGE(contains(failed.err, "report"), failed.err);
+
+  database.execute("CREATE TABLE report (amount integer)");
+  check_refused_by_key(database, hosts.host().run());
+  CHECK(database.rows() == 1);
+  CHECK(database.rows("report") == 0);
 }
 
 TEST_CASE("a job whose file is missing fails, and commits nothing") {
@@ -150,12 +159,12 @@ TEST_CASE("a job whose file is missing fails, and commits nothing") {
   check_failure_and_retry(database, hosts, hosts.host(), "job.sql");
 }
 
-// With --single-transaction, psql 14 commits after an error that does not come from the server.
+// This error does not come from the server, so it does not abort the transaction.
 TEST_CASE("PostgreSQL: a \\copy from a missing file commits nothing") {
   SKIP_UNLESS(full_size());
   SKIP_UNLESS(has_postgresql());
   const DatabaseServer database(Kind::postgresql);
-  const Hosts hosts(database, with_key(database, kInsert + ";\n\\copy invoice FROM absent.csv\n"));
+  const Hosts hosts(database, with_key(database, kInsert + ";\n\\copy invoice FROM absent.csv"));
 
   check_failure_and_retry(database, hosts, hosts.host(), "absent.csv");
 }

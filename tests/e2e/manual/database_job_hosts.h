@@ -3,6 +3,7 @@
 
 #include <doctest/doctest.h>
 
+#include <cstddef>
 #include <filesystem>
 #include <string>
 
@@ -28,10 +29,37 @@ struct SqlJob {
   std::string file;
 };
 
-/// The manual's job for `database`, with `work` as its statements.
+/// The manual's script for `database`.
+inline std::string script_for(const DatabaseServer& database) {
+  if (database.kind() == Kind::postgresql) return block_with("psql ");
+  return replace_all(block_with("mariadb "), " mydb ", " mysql ");
+}
+
+/// The manual's transaction for a database, without its example of work.
+struct KeyTransaction {
+  explicit KeyTransaction(const DatabaseServer& database) {
+    const std::string block =
+        block_with(database.kind() == Kind::postgresql ? "(:'job'," : "(@job,");
+    const std::string work = line_in(block, "invoice") + "\n";
+    const std::size_t first_line = block.find('\n') + 1;
+    const std::size_t work_line = block.find(work);
+
+    begin = block.substr(0, first_line);
+    key = block.substr(first_line, work_line - first_line);
+    commit = block.substr(work_line + work.size());
+  }
+
+  std::string begin;
+  /// The lines that a transaction of the user gets.
+  std::string key;
+  std::string commit;
+};
+
+/// The manual's job for `database`, with `work` as the statements of its transaction.
 inline SqlJob with_key(const DatabaseServer& database, const std::string& work = kInsert + ";") {
-  if (database.kind() == Kind::postgresql) return {block_with("psql "), block_with("LOCAL") + work};
-  return {replace_all(block_with("mariadb "), " mydb ", " mysql "), work};
+  const KeyTransaction transaction(database);
+  return {script_for(database),
+          transaction.begin + transaction.key + work + "\n" + transaction.commit};
 }
 
 /// Hosts that share a new lock server and empty tables, and start the same occurrence of a job.
@@ -97,6 +125,13 @@ class Hosts {
   const TempDir dir_;
   const NightlyZones zones_;
 };
+
+inline void check_refused_by_key(const DatabaseServer& database, const ProcessResult& result) {
+  const char* const message =
+      database.kind() == Kind::postgresql ? "duplicate key" : "Duplicate entry";
+  CHECK(result.termination != exit_with(0));
+  CHECK_MESSAGE(contains(result.err, message), result.err);
+}
 
 /// Runs the calling test case once for each kind of server.
 inline Kind each_kind() {

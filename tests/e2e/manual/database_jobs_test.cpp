@@ -8,6 +8,7 @@
 #include <regex>
 #include <string>
 #include <tuple>
+#include <utility>
 #include <vector>
 
 #include "e2e/manual/database_job_hosts.h"
@@ -162,8 +163,7 @@ void lose_data_after_success(const DatabaseServer& database, Hosts& hosts) {
 /// The control: the same transaction, but without the key.
 SqlJob without_key(const DatabaseServer& database) {
   SqlJob job = with_key(database);
-  std::string& text = database.kind() == Kind::postgresql ? job.file : job.script;
-  text = replace_all(text, line_in(text, "job_run"), "");
+  job.file = replace_all(job.file, line_in(job.file, "job_run"), "");
   return job;
 }
 
@@ -181,9 +181,7 @@ void check_retry_after_commit(const DatabaseServer& database, FirstAttempt first
 
   const ProcessResult refused = retry(with_key(database));
   CHECK_SAFETY(database.rows() == 1);
-  CHECK(refused.termination != exit_with(0));
-  CHECK(contains(refused.err,
-                 database.kind() == Kind::postgresql ? "duplicate key" : "Duplicate entry"));
+  check_refused_by_key(database, refused);
 
   CHECK_EXIT(retry(without_key(database)), exit_with(0));
   CHECK(database.rows() == 2);
@@ -319,7 +317,7 @@ TEST_CASE("PgBouncer's timeouts end the transaction of a vanished host, but not 
     check_retry_after_vanishing(database, network, hosts, run);
   }
   SUBCASE("a client that is idle for longer than the timeouts") {
-    hosts.install(with_key(database, "\\! sleep 6\n" + kInsert));
+    hosts.install(with_key(database, "\\! sleep 6\n" + kInsert + ";"));
     database.finish_inserts();
     CHECK_EXIT(hosts.host().run(), exit_with(0));
     CHECK(database.rows() == 1);
@@ -349,6 +347,52 @@ TEST_CASE("the key is the name and the occurrence, and deleting its row permits 
   database.execute("DELETE FROM job_run WHERE job = 'billing' AND occurrence = '1'");
   CHECK(succeeds("--once-for 1 billing ./job"));
   CHECK(database.rows() == 4);
+}
+
+/// The recipe of 3.0.0, whose script starts the transaction. Hosts have it until they are changed.
+SqlJob previous_recipe(Kind kind) {
+  if (kind == Kind::postgresql) {
+    return {R"(#!/bin/sh
+psql -X -q -v ON_ERROR_STOP=1 \
+  -v job="$REDLOCK_NAME" -v occurrence="${REDLOCK_OCCURRENCE:?}" \
+  -c BEGIN -f /srv/job.sql -c COMMIT
+)",
+            "SET TRANSACTION ISOLATION LEVEL SERIALIZABLE;\n"
+            "INSERT INTO job_run VALUES (:'job', :'occurrence');\n" +
+                kInsert};
+  }
+  return {R"(#!/bin/sh
+mariadb --abort-source-on-error mysql -Be "
+SET idle_transaction_timeout = 120, innodb_lock_wait_timeout = 7200;
+SET @job = '$REDLOCK_NAME', @occurrence = '${REDLOCK_OCCURRENCE:?}';
+SET innodb_snapshot_isolation = ON;
+SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ;
+SET autocommit = 0;
+INSERT INTO job_run VALUES (@job, @occurrence);
+source /srv/job.sql
+COMMIT"
+)",
+          kInsert};
+}
+
+TEST_CASE("a host with the recipe of 3.0.0 and one with this recipe do not repeat each other") {
+  SKIP_UNLESS(full_size());
+  const Kind kind = each_kind();
+  SKIP_UNLESS(is_installed(kind));
+  const DatabaseServer database(kind);
+  const SqlJob previous = previous_recipe(kind);
+  const SqlJob current = with_key(database);
+
+  for (const auto& [first, second] : {std::pair(previous, current), std::pair(current, previous)}) {
+    INFO(first.script);
+    Hosts hosts(database, first);
+    lose_data_after_success(database, hosts);
+
+    hosts.install(second);
+    check_refused_by_key(database, hosts.host().run());
+    CHECK_SAFETY(database.rows() <= 1);
+    CHECK(database.rows() > 0);
+  }
 }
 
 TEST_CASE("PostgreSQL: quotes in a name or an ID stay text") {

@@ -133,7 +133,7 @@ tcp_keepintvl = 1
     return std::stoi(execute("SELECT count(*) FROM " + table));
   }
 
-  /// The IDs of the sessions that are executing kSlowInsert.
+  /// The IDs of the sessions that are executing slow(), as in kSlowInsert.
   std::vector<std::string> running_inserts() const {
     return lines_of(
         execute(kind_ == Kind::postgresql
@@ -143,10 +143,13 @@ tcp_keepintvl = 1
 
   /// True while a session waits for a row or table of another transaction.
   bool has_lock_wait() const {
-    return execute(kind_ == Kind::postgresql
-                       ? "SELECT count(*) FROM pg_stat_activity WHERE wait_event_type = 'Lock'"
-                       : "SELECT variable_value FROM information_schema.global_status "
-                         "WHERE variable_name = 'Innodb_row_lock_current_waits'") != "0\n";
+    return execute(
+               kind_ == Kind::postgresql
+                   ? "SELECT count(*) FROM pg_stat_activity WHERE wait_event_type = 'Lock'"
+                   : "SELECT variable_value + (SELECT count(*) "
+                     "FROM information_schema.processlist WHERE state LIKE 'Waiting for table%') "
+                     "FROM information_schema.global_status "
+                     "WHERE variable_name = 'Innodb_row_lock_current_waits'") != "0\n";
   }
 
   /// True once every other client's transaction has been committed or rolled back.
