@@ -155,8 +155,6 @@ struct Diagnostics {
   std::string evicted;
   /// acquire: we lack the permission to query the server's uptime.
   bool uptime_hidden = false;
-  /// release with `start` and `hand_over`, if granted: a waiting run has been notified.
-  bool has_waiter = false;
 };
 
 /// The parsed reply to one request. Member comments name the requests and replies they apply to.

@@ -26,7 +26,7 @@
 namespace redlock::incident {
 namespace {
 
-using report::Retries;
+using report::FailedAttempt;
 using Kind = store::Notice::Kind;
 
 /// The Notice::cause shared by all blocked or late occurrences, so that a job reports them at most
@@ -43,12 +43,12 @@ std::string hash_of(std::string_view text) {
   return fmt::format("{:016x}", store::stable_hash(text));
 }
 
-/// Each kind of failure has its own cause, so that neither a failure that a retry has repaired nor
-/// other work under the lock suppresses the report of a scheduled time that is lost.
-std::string cause_of_failure(const config::OccurrenceConfig& occurrence, Retries retries) {
+/// Each kind of attempt has its own cause, so that neither a first failure that a retry has
+/// repaired nor other work under the lock suppresses the report of a scheduled time that is lost.
+std::string cause_of_failure(const config::OccurrenceConfig& occurrence,
+                             const FailedAttempt& attempt) {
   std::string cause = "failed";
-  if (retries == Retries::expected) cause += ":retry";
-  if (retries == Retries::not_expected) cause += ":no-retry";
+  if (attempt.allows_retry()) cause += attempt.number == 1 ? ":first" : ":later";
   if (occurrence.details.schedule.empty()) cause += ":once-for";
   return cause;
 }
@@ -83,7 +83,6 @@ void IncidentFinder::on_input(const core::RunInput& input) {
   if (reply == nullptr) return;
   if (!occurrence_.details.schedule.empty()) clocks_.on_reply(*reply, os::wall_now());
   if (!reply->outcome.diagnostics.evicted.empty()) evicted_ = reply->outcome.diagnostics.evicted;
-  if (granted_ && reply->outcome.diagnostics.has_waiter) has_waiter_ = true;
 }
 
 void IncidentFinder::on_effect(const core::RunEffect& effect) {
@@ -113,7 +112,7 @@ Incidents IncidentFinder::find(const core::Verdict& verdict, TimePoint now) cons
     if (!mismatch) mismatch = repeated_start(verdict);
     incidents.insert(incidents.end(),
                      {blocked(verdict, now), mismatch, unfinished(verdict), wrong_clock(verdict),
-                      paused_time(verdict, now), late(verdict), eviction(), failed(verdict)});
+                      paused_time(verdict, now), late(verdict), eviction(), failed(verdict, now)});
   }
 
   for (std::optional<Incident>& incident : incidents) {
@@ -195,17 +194,18 @@ std::optional<Incident> IncidentFinder::late(const core::Verdict& verdict) const
                   report::late_text(occurrence_, lease_.other_starts().size())};
 }
 
-std::optional<Incident> IncidentFinder::failed(const core::Verdict& verdict) const {
+std::optional<Incident> IncidentFinder::failed(const core::Verdict& verdict, TimePoint now) const {
   const bool has_failed = verdict.ending == core::Ending::command_exited && !verdict.is_success();
   if (!granted_ || !has_failed || !core::is_routine(verdict)) return std::nullopt;
 
-  const std::size_t limit = occurrence_.max_starts;
-  Retries retries = Retries::not_expected;
-  if (has_waiter_ || occurrence_.has_max_delay) retries = Retries::expected;
-  if (limit != 0 && lease_.other_starts().size() + 1 >= limit) retries = Retries::used_up;
-
-  return Incident{{.cause = cause_of_failure(occurrence_, retries)},
-                  report::failed_text(occurrence_, verdict.value, retries)};
+  const std::size_t number = lease_.other_starts().size() + 1;
+  const FailedAttempt attempt{
+      .number = number,
+      .status = verdict.value,
+      .is_exhausted = occurrence_.max_starts != 0 && number >= occurrence_.max_starts,
+      .is_late = now >= lease_.late_at()};
+  return Incident{{.cause = cause_of_failure(occurrence_, attempt)},
+                  report::failed_text(config_.lock, attempt)};
 }
 
 bool IncidentFinder::is_preempted(const core::Verdict& verdict) const {

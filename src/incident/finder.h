@@ -37,7 +37,7 @@ class IncidentFinder {
   std::optional<Incident> paused(const core::Verdict& verdict, TimePoint now) const;
   std::optional<Incident> paused_time(const core::Verdict& verdict, TimePoint now) const;
   std::optional<Incident> late(const core::Verdict& verdict) const;
-  std::optional<Incident> failed(const core::Verdict& verdict) const;
+  std::optional<Incident> failed(const core::Verdict& verdict, TimePoint now) const;
   std::optional<Incident> unfinished(const core::Verdict& verdict) const;
   std::optional<Incident> other_schedule(const core::Verdict& verdict) const;
   std::optional<Incident> wrong_clock(const core::Verdict& verdict) const;
@@ -57,8 +57,6 @@ class IncidentFinder {
   std::string evicted_;
   bool granted_ = false;
   bool has_lost_key_ = false;
-  /// The release after COMMAND has notified a waiting run.
-  bool has_waiter_ = false;
   /// The run has requested the lock before the end of --max-delay.
   bool began_in_time_ = false;
 };

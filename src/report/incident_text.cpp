@@ -68,19 +68,23 @@ std::string late_text(const config::OccurrenceConfig& occurrence, std::size_t st
   return skipped_text(occurrence, reason);
 }
 
-std::string failed_text(const config::OccurrenceConfig& occurrence, int status, Retries retries) {
-  std::string outlook = "no attempt is left";
-  if (retries == Retries::expected) outlook = "another run may retry it";
-  if (retries == Retries::not_expected) {
-    outlook = "no run is waiting to retry it";
-    if (!occurrence.details.schedule.empty())
-      outlook += "; a retry needs -w on another host, or a later start";
+std::string failed_text(const config::LockConfig& lock, const FailedAttempt& attempt) {
+  const config::OccurrenceConfig& occurrence = lock.occurrence;
+  std::string details = ", and no attempt is left";
+  if (attempt.allows_retry()) {
+    details = fmt::format(" in attempt {}{}", attempt.number,
+                          attempt.number > core::kMaxStarts ? " or later" : "");
+    const bool has_retry_option = lock.wait > Duration() || occurrence.has_max_delay;
+    if (!occurrence.details.schedule.empty() && !has_retry_option)
+      details += "; a retry needs -w on another host, or a later start";
+  } else if (!attempt.is_exhausted) {
+    details += ", because --max-delay has passed";
   }
 
   return fmt::format(
-      "{} has failed: COMMAND exited with status {}, and {}; -q reports this at most every 12 "
-      "hours, so see --history for other failures",
-      render::occurrence_name(occurrence.id), status, outlook);
+      "{} has failed: COMMAND exited with status {}{}; -q reports this at most every 12 hours, so "
+      "see --history for other failures",
+      render::occurrence_name(occurrence.id), attempt.status, details);
 }
 
 std::string other_schedule_text(const config::OccurrenceConfig& occurrence,

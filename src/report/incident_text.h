@@ -23,14 +23,19 @@ std::string paused_time_text(const config::LockConfig& lock, const core::Lease& 
 /// The occurrence, which already has this many `starts`, was skipped because of --max-delay.
 std::string late_text(const config::OccurrenceConfig& occurrence, std::size_t starts);
 
-/// What follows a failed attempt.
-enum class Retries {
-  expected,      ///< a run waits, or the job is polled
-  not_expected,  ///< --attempts would allow one
-  used_up,
+/// An attempt for an occurrence in which COMMAND has exited with a status other than 0.
+struct FailedAttempt {
+  /// Counted from 1. The record keeps a limited number of starts, so a high one is a lower bound.
+  std::size_t number = 0;
+  int status = 0;
+  /// Whether --attempts is used up, and whether --max-delay has passed.
+  bool is_exhausted = false;
+  bool is_late = false;
+
+  bool allows_retry() const { return !is_exhausted && !is_late; }
 };
-/// COMMAND has exited with `status` in an attempt for the occurrence.
-std::string failed_text(const config::OccurrenceConfig& occurrence, int status, Retries retries);
+/// States only what has happened: whether another run will retry the occurrence is unknown.
+std::string failed_text(const config::LockConfig& lock, const FailedAttempt& attempt);
 
 /// The occurrence was skipped because of `start`, which has a different schedule.
 std::string other_schedule_text(const config::OccurrenceConfig& occurrence,

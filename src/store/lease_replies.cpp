@@ -222,12 +222,6 @@ ParsedReply parse_release(Code code, const Reply& reply) {
             FollowUp::confirm_absence};
   }
 
-  if (code == Code::ok && has_types(reply, {kInteger, kInteger})) {
-    Outcome outcome = make_outcome(ReplyCode::granted);
-    outcome.diagnostics.has_waiter = true;
-    return {std::move(outcome)};
-  }
-
   if (!has_types(reply, {kInteger})) return unexpected();
   if (code == Code::ok) return {make_outcome(ReplyCode::granted)};
   if (code == Code::held) return absent(ReplyCode::foreign);

@@ -1,5 +1,4 @@
 -- Like release_once.lua, but hands the lock over to the next waiter. START may be empty.
--- Instead of {OK}, it returns {OK, 1} if it has notified a waiter.
 
 -- luacheck: ignore 211/[%u_]+
 local LOCK_KEY = KEYS[1]
@@ -22,6 +21,5 @@ local OCCURRENCE_CHANNEL = ARGV[7]
 
 local failure = add_start()
 if OCCURRENCE_CHANNEL ~= '' then redis.pcall('PUBLISH', OCCURRENCE_CHANNEL, '0') end
-local reply, waiter = release_and_notify()
-if waiter and reply[1] == OK then reply[2] = 1 end
+local reply = release_and_notify()
 return not is_error(reply) and failure or reply

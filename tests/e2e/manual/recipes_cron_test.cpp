@@ -360,9 +360,10 @@ TEST_CASE("crontab with retries: a failing job is attempted on three of four wai
   std::vector<std::string> reports = lines_of(sandbox.mail());
   std::erase_if(reports, [](const std::string& line) { return !line.starts_with("redlock-run:"); });
   std::ranges::sort(reports);
-  REQUIRE(reports.size() == 2);
-  CHECK(contains(reports[0], "another run may retry it"));
-  CHECK(contains(reports[1], "no attempt is left"));
+  REQUIRE(reports.size() == 3);
+  CHECK(contains(reports[0], " in attempt 1; -q reports"));
+  CHECK(contains(reports[1], " in attempt 2; -q reports"));
+  CHECK(contains(reports[2], "no attempt is left"));
 }
 
 TEST_CASE("polling crontab: later runs are silent, except for one mail if the job was missed") {

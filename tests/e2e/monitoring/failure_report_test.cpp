@@ -60,62 +60,94 @@ std::string report_of(const VirtualTime& time, const Args& options, const std::s
   return result.err;
 }
 
-TEST_CASE("a failure that nobody waits to retry is reported with what a retry needs") {
+TEST_CASE("only a scheduled line with neither -w nor --max-delay is told what a retry needs") {
+  RedisServer server;
+  const VirtualTime time(server);
+  const Args retried{"--schedule", "30 2 * * *", "--attempts", "2"};
+  const std::string first = phrase::kHasFailed + "3 in attempt 1; ";
+
+  check_one_mail({report_of(time, retried, "bare")},
+                 {first + "a retry needs -w on another host, or a later start; -q reports"});
+  check_one_mail({report_of(time, retried + Args{"-w", "30m"}, "waits")}, {first + "-q reports"});
+  check_one_mail({report_of(time, retried + Args{"--max-delay", "1h"}, "limited")},
+                 {first + "-q reports"});
+  check_one_mail({report_of(time, {"--once-for", "v1"}, "deploy")}, {first + "-q reports"});
+  CHECK(report_of(time, {}, "plain") == "");
+}
+
+TEST_CASE("after its first attempt, an ID that keeps failing is reported every 12 hours") {
   RedisServer server;
   VirtualTime time(server);
-  const Args retried{"--schedule", "30 2 * * *", "--attempts", "2"};
-  check_one_mail({report_of(time, retried, "retried")},
-                 {phrase::kHasFailed + "3, and no run is waiting to retry it; a retry needs -w on "
-                                       "another host, or a later start; "});
-  CHECK(report_of(time, {}, "plain") == "");
-
   std::vector<std::int64_t> mailed;
   for (std::int64_t hour = 0; hour < 24; ++hour) {
     time.advance_to(hour * (kHour + kMinute));
     const std::string report = report_of(time, {"--once-for", "2030-01-07"}, "daily");
     if (report.empty()) continue;
-    check_one_mail({report}, {"3, and no run is waiting to retry it; -q reports"});
+    check_one_mail({report}, {"3 in attempt " + std::to_string(hour + 1) + "; -q reports"});
     mailed.push_back(hour);
   }
-  CHECK(mailed == std::vector<std::int64_t>{0, 12});
+  CHECK(mailed == std::vector<std::int64_t>{0, 1, 13});
 }
 
-TEST_CASE("the recipe for retries reports a failure and the final one, night after night") {
+TEST_CASE("a first failure that was repaired does not hide a time that both hosts have lost") {
   for (const std::size_t servers : {1U, 3U}) {
-    CAPTURE(servers);
-    Quorum quorum(servers);
-    VirtualTime time = time_of(quorum);
-    const Args line{"--schedule", "30 2 * * *", "--attempts", "3", "-w", "2h"};
-    for (const std::int64_t night : {0, 1}) {
-      time.advance_to(night * kDay);
-      Pipe input;
-      Run first = start_job(time, line, input, "echo on; cat; exit 3");
-      REQUIRE(wait_until([&] { return quorum.count(kJobKey) == servers; }));
-      Run second = time.launch(line + Args{"-q", "job", "-c", "exit 3"}).start();
-      for (std::size_t i = 0; i < servers; ++i) {
-        // The waiter subscribes to its own channel, and to that of the occurrence.
-        second.run_until([&] { return quorum[i].info("stats", "pubsub_channels") == "2"; });
-      }
+    for (const bool has_queue : {true, false}) {
+      CAPTURE(servers);
+      CAPTURE(has_queue);
+      Quorum quorum(servers);
+      VirtualTime time = time_of(quorum);
+      for (std::size_t i = 0; i < servers && !has_queue; ++i)
+        quorum[i].command({"ACL", "SETUSER", "default", "-@sortedset", "-@pubsub"});
+      const Args line{"--schedule", "30 2,6 * * *", "--attempts", "3", "-w", "30m"};
 
-      input.writer.reset();
-      check_one_mail({first.wait().err}, {phrase::kHasFailed + "3, and another run may retry it"});
-      check_one_mail({second.wait().err}, {"3, and no run is waiting to retry it"});
+      check_one_mail({report_of(time, line, "job")}, {"3 in attempt 1; -q reports"});
+      CHECK(time.run(line + Args{"-q", "job", "true"}).err == "");
+
+      time.advance_to(4 * kHour + 1);
+      CHECK(report_of(time, line, "job") == "");
+      check_one_mail({report_of(time, line, "job")},
+                     {"'2030-01-07T06:30' " + phrase::kHasFailed + "3 in attempt 2; -q reports"});
     }
   }
+}
+
+TEST_CASE("the report of a failure is the same if other work waits for the lock") {
+  RedisServer server;
+  const VirtualTime time(server);
+  Pipe input;
+  Run failing = start_job(time, {"--schedule", "30 2 * * *", "--attempts", "3"}, input,
+                          "echo on; cat; exit 3");
+  Run deployment = time.launch({"-w", "1m", "job", "true"}).start();
+  deployment.run_until([&server] { return server.info("stats", "pubsub_channels") == "1"; });
+
+  input.writer.reset();
+  check_one_mail({failing.wait().err}, {"3 in attempt 1; a retry needs -w on another host"});
+  CHECK_EXIT(deployment.wait(), exit_with(0));
+}
+
+TEST_CASE("an attempt that fails after --max-delay is the last, and no repaired one hides it") {
+  RedisServer server;
+  VirtualTime time(server);
+  const Args line{"--schedule", "30 * * * *", "--attempts", "3", "--max-delay", "10m"};
+  check_one_mail({report_of(time, line, "job")}, {"3 in attempt 1; "});
+  CHECK(time.run(line + Args{"-q", "job", "true"}).err == "");
+
+  time.advance_to(kHour + 10 * kMinute - 4);
+  const ProcessResult result = time.run(line + Args{"-q", "job", "-c", "sleep 5; exit 3"});
+  CHECK_EXIT(result, exit_with(3));
+  check_one_mail({result.err}, {"3, and no attempt is left, because --max-delay has passed; "});
 }
 
 TEST_CASE("a failure that a poll or a later start repairs does not hide a last attempt") {
   RedisServer server;
   VirtualTime time(server);
   Args line{"--schedule", "30 * * * *", "--attempts", "2"};
-  std::string outlook = "no run is waiting to retry it";
   SUBCASE("a later start") {}
   SUBCASE("a poll") {
     line = line + Args{"--max-delay", "inf"};
-    outlook = "another run may retry it";
   }
 
-  check_one_mail({report_of(time, line, "job")}, {outlook});
+  check_one_mail({report_of(time, line, "job")}, {"3 in attempt 1; "});
   CHECK(time.run(line + Args{"-q", "job", "true"}).err == "");
 
   time.advance_to(kHour);

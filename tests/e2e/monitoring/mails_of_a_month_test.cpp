@@ -149,7 +149,7 @@ std::vector<Problem> make_problems(const std::string& dead_server) {
        "invoices: occurrence '2030-01-10T04:20' " + phrase::kHasFailed,
        {kFailure, kFailure + 1}},
       {Reporter::check, "export: " + phrase::kOverdueBy, {kBroken.begin + kTolerance, kBroken.end}},
-      {Reporter::runs, phrase::kHasFailed + "3, and another run may retry it", kFlaky},
+      {Reporter::runs, phrase::kHasFailed + "3 in attempt 1; ", kFlaky},
       {Reporter::runs, phrase::kHasFailed + "3, and no attempt is left", kBroken},
       {Reporter::runs, "the job is not due again until", {at(9, 14, 5), at(9, 14, 6)}},
       {Reporter::check, dead_server, kOutage},

@@ -173,8 +173,8 @@ TEST_CASE("endless retries neither grow the record nor displace other occurrence
   job.run("x");
   allow_repeats(109);
   for (int i = 0; i < 110; ++i) job.run("y", "false");
-  // Two of these are marks, and one is the notice of the failures.
-  CHECK(std::ranges::count(server.get(kJobRecord).value_or(""), '@') == 105);
+  // Two of these are marks, and two are the notices of the first and the later failures.
+  CHECK(std::ranges::count(server.get(kJobRecord).value_or(""), '@') == 106);
   CHECK_EXIT(job.launch({"--attempts", "100", "--once-for", "y"}).run(), exit_with(75));
   CHECK(contains(job.run("x").err, phrase::kAlreadyDone));
 }

@@ -38,8 +38,7 @@ end
 
 -- Releases a lock and leaves the wait queue. Unless another client holds the lock, it notifies the
 -- next waiters, even if the key is retained, so that they learn when it expires. The reply is that
--- of release(), but {HELD, PTTL, holder} if the key holds another string. The second result is the
--- run ID of the notified waiter, if any.
+-- of release(), but {HELD, PTTL, holder} if the key holds another string.
 local function release_and_notify()
   local run_id = TOKEN:sub(1, RUN_ID_DIGITS)
   local reply, holder, deleted = release(run_id .. '.0')
@@ -56,5 +55,5 @@ local function release_and_notify()
   local waiter = notify_first()
   -- Reserves the lock for the notified waiter, or the client nearest the server would always win.
   if waiter and deleted then redis.pcall('SET', LOCK_KEY, waiter .. '.0', 'PX', RESERVATION_MS) end
-  return reply, waiter
+  return reply
 end
