@@ -58,13 +58,6 @@ bool is_skipped(const core::Verdict& verdict) {
          verdict.ending == core::Ending::exhausted || verdict.ending == core::Ending::late;
 }
 
-/// Whether the job is polled, and a poll after `delay` could still start the occurrence.
-bool is_polled_after(const config::OccurrenceConfig& occurrence, Duration delay) {
-  const WallTimeMs now = os::wall_now_ms();
-  const Duration until_next = to_duration(occurrence.details.next_due - now);
-  return occurrence.has_max_delay && delay < std::min(occurrence.until_late(now), until_next);
-}
-
 /// Whether runs may still request `id`. A scheduled time is in use until the next one is due, and a
 /// --once-for ID for kRecentAge after its start.
 bool is_in_use(const std::string& id, const core::Start& start) {
@@ -168,7 +161,8 @@ std::optional<Incident> IncidentFinder::paused(const core::Verdict& verdict, Tim
                   report::paused_text(config_.lock, lease_, now)};
 }
 
-/// Reports that a pause costs a rare job its scheduled time.
+/// Reports that a pause has stopped a rare job. It is unknown whether a later start will make up
+/// for that, because a line with --max-delay need not be polled.
 std::optional<Incident> IncidentFinder::paused_time(const core::Verdict& verdict,
                                                     TimePoint now) const {
   if (verdict.ending != core::Ending::paused || !lease_.last_held()) return std::nullopt;
@@ -176,8 +170,7 @@ std::optional<Incident> IncidentFinder::paused_time(const core::Verdict& verdict
 
   const store::StartDetails& times = occurrence_.details;
   const bool is_rare = times.next_due - times.due > kRareInterval;
-  const Duration pause_left = lease_.last_held()->holder.remaining;
-  if (is_rare && lease_.other_starts().empty() && !is_polled_after(occurrence_, pause_left))
+  if (is_rare && lease_.other_starts().empty())
     return Incident{notice, report::paused_time_text(config_.lock, lease_, now)};
 
   // Stores a notice without a message, so that later runs do not report the occurrence as late.

@@ -49,12 +49,11 @@ std::string paused_text(const config::LockConfig& lock, const core::Lease& lease
 
 std::string paused_time_text(const config::LockConfig& lock, const core::Lease& lease,
                              TimePoint now) {
-  const std::string reason = fmt::format(
-      "the job is not due again until {}; to run it sooner, start its command line by hand after "
-      "the pause, without --max-delay; it is {}",
-      local_time(lock.occurrence.details.next_due),
+  return fmt::format(
+      "{} was not started, and the job is not due again until {}; unless a later start makes up "
+      "for it, start its command line by hand after the pause, without --max-delay; it is {}",
+      render::occurrence_name(lock.occurrence.id), local_time(lock.occurrence.details.next_due),
       render::holder_text(lease, lock.slot_keys, now));
-  return skipped_text(lock.occurrence, reason);
 }
 
 std::string late_text(const config::OccurrenceConfig& occurrence, std::size_t starts) {

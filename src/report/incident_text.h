@@ -17,7 +17,7 @@ namespace redlock::report {
 std::string blocked_text(const config::LockConfig& lock, const core::Lease& lease, TimePoint now);
 /// COMMAND was not started because of the pause that `lease` has seen.
 std::string paused_text(const config::LockConfig& lock, const core::Lease& lease, TimePoint now);
-/// The scheduled occurrence was skipped because of that pause.
+/// The scheduled occurrence was not started because of that pause. A poll may still start it.
 std::string paused_time_text(const config::LockConfig& lock, const core::Lease& lease,
                              TimePoint now);
 /// The occurrence, which already has this many `starts`, was skipped because of --max-delay.

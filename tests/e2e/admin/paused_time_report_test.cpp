@@ -30,8 +30,10 @@ TEST_CASE("one host reports the monthly time that a freeze skips, and its advice
   fleet.time.advance_to(31 * kDay + 1);
   const ProcessResult first = fleet.run({"--schedule", kMonthly, "job", "true"});
   CHECK_REFUSED(first);
-  CHECK(first.err.starts_with("redlock-run: job: occurrence '2030-02-07T02:30' " +
-                              phrase::kWasSkipped + ": " + kNotDueAgain + "2030-03-07 02:30:00; "));
+  CHECK(
+      first.err.starts_with("redlock-run: job: occurrence '2030-02-07T02:30' was not started, "
+                            "and " +
+                            kNotDueAgain + "2030-03-07 02:30:00; "));
   CHECK(contains(first.err, phrase::kPausedBy + "bob on db1 until 2030-02-07 02:50:"));
   CHECK(first.err.ends_with("; note: release\n"));
   CHECK(lines_of(first.err).size() == 1);
@@ -67,27 +69,33 @@ TEST_CASE("a paused time that already has an attempt is not reported") {
   CHECK_FALSE(reports_pause(fleet, kMonthly, {"--attempts", "3"}));
 }
 
-TEST_CASE("a polled job reports a pause once that outlasts its --max-delay or its occurrence") {
+TEST_CASE("a pause that ends within --max-delay is reported once, whether or not a poll follows") {
   Fleet fleet = single_or_degraded();
   fleet.cron("job", kMonthly);
-  const auto poll = [&fleet](const char* max_delay) {
-    return reports_pause(fleet, kMonthly, {"--max-delay", max_delay});
-  };
+  const Args limit{"--max-delay", "2h"};
+  const Args poll{"--schedule", kMonthly, "--max-delay", "2h", "job", "echo", "ran"};
 
+  fleet.time.advance_to(31 * kDay - 10 * kMinute);
+  fleet.run_silently({"--pause", "30m", "*"});
   fleet.time.advance_to(31 * kDay + 1);
-  fleet.run_silently({"--pause", "30m", "job"});
-  CHECK_FALSE(poll("1h"));
+  CHECK(reports_pause(fleet, kMonthly, limit));
+  fleet.time.advance_to(31 * kDay + 5 * kMinute);
+  CHECK_FALSE(reports_pause(fleet, kMonthly, limit, kBob));
+
+  fleet.time.advance_to(31 * kDay + 25 * kMinute);
+  const ProcessResult made_up = fleet.run(poll);
+  CHECK(made_up.out + made_up.err == "ran\n");
+}
+
+TEST_CASE("after a pause that outlasts --max-delay, the polls do not report the time as too late") {
+  Fleet fleet = single_or_degraded();
+  fleet.cron("job", kMonthly);
+  fleet.time.advance_to(31 * kDay + 1);
   fleet.run_silently({"--pause", "2h", "job"});
-  CHECK_FALSE(poll("inf"));
-  CHECK(poll("1h"));
+  CHECK(reports_pause(fleet, kMonthly, {"--max-delay", "1h"}));
 
-  // After the pause, the polls do not report the same time as too late.
   fleet.time.advance_to(31 * kDay + 3 * kHour);
-  CHECK_FALSE(poll("1h"));
-
-  fleet.time.advance_to(59 * kDay + 1);
-  fleet.run_silently({"--pause", "40d", "job"});
-  CHECK(poll("inf"));
+  CHECK_FALSE(reports_pause(fleet, kMonthly, {"--max-delay", "1h"}));
 }
 
 }  // namespace
