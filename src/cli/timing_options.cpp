@@ -20,6 +20,7 @@ constexpr Duration kLongRetryWindow = Duration::seconds(3600);
 /// Returns `timing` with the timeouts that the user has chosen.
 core::Timing with_options(const Settings& settings, core::Timing timing) {
   timing.node_timeout = settings.node_timeout.value_or(timing.node_timeout);
+  timing.renew_interval = core::renew_interval_for(timing.ttl, timing.node_timeout);
   timing.strict_node_timeout = settings.node_timeout.has_value();
   timing.connect_timeout = settings.connect_timeout.value_or(timing.connect_timeout);
   timing.kill_after = settings.kill_after.value_or(timing.kill_after);

@@ -4,11 +4,16 @@
 
 namespace redlock::core {
 
+Duration renew_interval_for(Duration ttl, Duration node_timeout) {
+  const bool fits = node_timeout < kMaxRenewInterval;
+  return std::min(ttl / 3, fits ? kMaxRenewInterval : node_timeout + Duration::seconds(1));
+}
+
 Timing Timing::for_ttl(Duration ttl) {
   const auto margin = std::clamp(ttl / 20, Duration::milliseconds(50), Duration::seconds(2));
   return {
       .ttl = ttl,
-      .renew_interval = ttl / 3,
+      .renew_interval = renew_interval_for(ttl, margin),
       .node_timeout = margin,
       .kill_after = std::min(Duration::seconds(5), ttl / 4),
       .kill_margin = margin,
@@ -33,6 +38,7 @@ Timing Timing::with_longer_ttl(Duration longer) const {
   for (const auto member : {&Timing::node_timeout, &Timing::kill_after, &Timing::kill_margin}) {
     if (this->*member != defaults.*member) result.*member = this->*member;
   }
+  result.renew_interval = renew_interval_for(longer, result.node_timeout);
   return result;
 }
 

@@ -10,15 +10,15 @@ namespace redlock::core {
 inline constexpr Duration kDefaultTtl = Duration::seconds(30);
 /// The longest TTL of --ttl auto. It covers a reboot or a failover.
 inline constexpr Duration kMaxAutoTtl = Duration::seconds(5LL * 60);
+/// A holder renews at least this often, so that it notices --break in time, whatever its TTL.
+inline constexpr Duration kMaxRenewInterval = kDefaultTtl / 3;
 inline constexpr Duration kDefaultConnectTimeout = Duration::seconds(15);
 
 /// The durations of a lease. Start from for_ttl(), override members as needed, then call check().
 struct Timing {
   /// How long a server keeps the key after one acquire or renew. At least 500 ms.
   Duration ttl;
-  /// Time between the starts of two renewal rounds. At most ttl/3, which leaves room for two
-  /// retries before the stop deadline; with a longer interval one lost packet could stop a healthy
-  /// run.
+  /// Time between the starts of two renewal rounds; see renew_interval_for().
   Duration renew_interval;
   /// Time after which a reply on an established connection is overdue.
   Duration node_timeout;
@@ -73,6 +73,11 @@ enum class TimingError {
 };
 
 TimingError check(const Timing& timing);
+
+/// kMaxRenewInterval, or just over a `node_timeout` that does not fit into that. It never exceeds
+/// ttl/3, which leaves room for two retries before the stop deadline; with a longer interval, one
+/// lost packet could stop a healthy run.
+Duration renew_interval_for(Duration ttl, Duration node_timeout);
 
 /// The TTL that --ttl auto selects for a scheduled run on one server, if the next scheduled time is
 /// `interval` after its own. The key of a run that dies early then expires before that time.

@@ -99,11 +99,7 @@ config::Config joined_config(config::Config config, const config::LeaseDetails& 
   if (config.lock.timing.ttl != outer.ttl) {
     const Duration kill_after = config.lock.timing.kill_after;
     const Duration connect_timeout = config.lock.timing.connect_timeout;
-    // If the outer TTL may be automatic, renew as often as the outer run. With a longer interval,
-    // this run could stop COMMAND in an outage that the outer run survives.
-    const bool may_be_auto = outer.ttl >= core::kDefaultTtl && outer.ttl <= core::kMaxAutoTtl;
-    config.lock.timing =
-        may_be_auto ? core::Timing::for_auto_ttl(outer.ttl) : core::Timing::for_ttl(outer.ttl);
+    config.lock.timing = core::Timing::for_ttl(outer.ttl);
     config.lock.timing.connect_timeout = connect_timeout;
 
     core::Timing wanted = config.lock.timing;

@@ -198,7 +198,9 @@ TEST_CASE("the last acknowledgment is shown with its user and note until a sched
 TEST_CASE("--acknowledge warns that a run can still fail after --break") {
   RedisServer server;
   VirtualTime time(server);
-  const Run run = start_holder(time, {"--ttl", "1h", "--schedule", kDaily});
+  VirtualTime::Args options = kNoRenewal;
+  options.insert(options.end(), {"--schedule", kDaily});
+  const Run run = start_holder(time, options);
   time.advance_to(kHour);
   const Run breaking = start_break(time.launch({"--break", "--yes", "job"}));
   CHECK(contains(time.run({"--acknowledge", "job"}).err, "may not have noticed --break yet"));

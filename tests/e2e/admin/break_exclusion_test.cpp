@@ -26,8 +26,6 @@ using Args = std::vector<std::string>;
 using Json = nlohmann::json;
 
 const Args kBreak{"--break", "--yes", "job"};
-/// The holder does not renew during a test, so it notices no break, like one that is cut off.
-const Args kUnaware{"--ttl", "1h"};
 constexpr milliseconds kLongWait{90'000};
 
 bool is_broken(RedisServer& server) {
@@ -101,7 +99,8 @@ TEST_CASE("a standby starts only after the leader whose lock is broken has stopp
 void check_slots_are_freed_separately(const Args& servers) {
   allow_concurrent_jobs(2);
   const OnceJob job(servers);
-  const Args options{"--slots", "2", "--ttl", "1h"};
+  Args options = kNoRenewal;
+  options.append_range(Args{"--slots", "2"});
   Run first = job.hold(options);
   Run second = job.hold(options);
   const auto held_slots = [&] {
@@ -138,7 +137,7 @@ TEST_CASE("each broken slot is freed when its own holder has stopped") {
 TEST_CASE("--break notifies the next waiter when it frees the lock") {
   RedisServer server;
   const OnceJob job(server);
-  Run holder = job.hold(kUnaware);
+  Run holder = job.hold(kNoRenewal);
   Run waiter = job.launch({"-w", "2m"}).start();
   REQUIRE(wait_until([&server] { return server.exists("{lock:job}:waiters"); }));
   Run breaking = start_break(redlock(server, kBreak));
@@ -153,7 +152,7 @@ TEST_CASE("--break notifies the next waiter when it frees the lock") {
 TEST_CASE("a broken lock expires with the lease, even if that was renewed during the prompt") {
   RedisServer server;
   const OnceJob job(server);
-  const Run holder = job.hold(kUnaware);
+  const Run holder = job.hold(kNoRenewal);
   const Terminal terminal;
   Run breaking = redlock(server, {"--break", "job"}).on_terminal(terminal.path()).start();
   std::string shown;
@@ -171,10 +170,22 @@ TEST_CASE("a broken lock expires with the lease, even if that was renewed during
   CHECK_REFUSED(job.launch({}).run());
 }
 
+TEST_CASE("one --break stops a healthy job with a long TTL") {
+  SKIP_UNLESS(full_size());
+  RedisServer server;
+  const OnceJob job(server);
+  Run holder = job.hold({"--ttl", "5m"});
+
+  CHECK_EXIT(redlock(server, kBreak).run(kLongWait), exit_with(0));
+  CHECK_EXIT(job.launch({}).run(), exit_with(0));
+  CHECK_EXIT(holder.wait(), exit_with(122));
+  CHECK_SAFETY(!job.has_overlapped());
+}
+
 TEST_CASE("--break succeeds when the lease of a dead holder ends") {
   team::Fleet fleet = team::single_or_degraded();
   const OnceJob job(fleet.quorum.arguments());
-  Run holder = job.hold(kUnaware);
+  Run holder = job.hold(kNoRenewal);
   holder.signal(SIGKILL);
   Run breaking = start_break(redlock(fleet.quorum, kBreak));
   CHECK_REFUSED(job.launch({}).run());
@@ -189,7 +200,7 @@ TEST_CASE("--break gives up after 30s, and frees the lock at once if it is then 
   Quorum quorum(3);
   quorum[1].kill9();
   const OnceJob job(quorum.arguments());
-  const Run holder = job.hold(kUnaware);
+  const Run holder = job.hold(kNoRenewal);
 
   const ProcessResult first = redlock(quorum, {"--json"}).args(kBreak).run(kLongWait);
   CHECK_EXIT(first, exit_with(75));
@@ -206,7 +217,7 @@ TEST_CASE("--break gives up after 30s, and frees the lock at once if it is then 
 TEST_CASE("a repeated --break frees the lock only 30s after the first, unless the job has ended") {
   team::Fleet fleet = team::single_or_degraded();
   VirtualTime& time = fleet.time;
-  Run holder = time.launch({"--ttl", "1h", "job", "-c", "echo; exec sleep 600"}).start();
+  Run holder = time.launch(kNoRenewal).args({"job", "-c", "echo; exec sleep 600"}).start();
   holder.run_until([&holder] { return !holder.out().empty(); });
   start_break(time.launch(kBreak));
   const std::string token = fleet.quorum[0].get(kJobKey).value();
@@ -223,7 +234,7 @@ TEST_CASE("a repeated --break frees the lock only 30s after the first, unless th
   CHECK_SAFETY(std::time(nullptr) + time.offset_seconds() >= VirtualTime::kStart + first + 30);
   CHECK_FALSE(fleet.quorum[0].exists(kJobKey));
 
-  Run next = time.launch({"--ttl", "1h", "job", "-c", "echo; exec sleep 600"}).start();
+  Run next = time.launch(kNoRenewal).args({"job", "-c", "echo; exec sleep 600"}).start();
   allow_concurrent_jobs(2);
   next.run_until([&next] { return !next.out().empty(); });
   start_break(time.launch(kBreak));
@@ -235,7 +246,7 @@ TEST_CASE("a repeated --break frees the lock only 30s after the first, unless th
 TEST_CASE("the --break of another user, or of another host at the same time, is no repetition") {
   team::Fleet fleet = team::single_or_degraded();
   VirtualTime& time = fleet.time;
-  Run holder = time.launch({"--ttl", "1h", "job", "-c", "echo; exec sleep 600"}).start();
+  Run holder = time.launch(kNoRenewal).args({"job", "-c", "echo; exec sleep 600"}).start();
   holder.run_until([&holder] { return !holder.out().empty(); });
   const auto break_as = [&time](const char* user, const char* host) {
     time.host = host;
@@ -258,7 +269,7 @@ TEST_CASE("the --break of another user, or of another host at the same time, is 
 TEST_CASE("a --break that has reached only a minority does not count as the first") {
   Quorum quorum(3);
   const OnceJob job(quorum.arguments());
-  const Run holder = job.hold(kUnaware);
+  const Run holder = job.hold(kNoRenewal);
   REQUIRE(wait_until([&quorum] { return quorum.count(kJobKey) == 3; }));
   start_break(redlock(quorum[0], kBreak));
 
@@ -283,7 +294,7 @@ TEST_CASE("the key that a dead run has left on a minority is removed at once") {
 TEST_CASE("an end with survivors does not free the lock") {
   RedisServer server;
   const OnceJob job(server);
-  const Run holder = job.hold(kUnaware);
+  const Run holder = job.hold(kNoRenewal);
   const std::string history = server.get(kJobHistory).value();
   server.set_px(kJobHistory, replace_all(history, "- running", "5 survivors"), 7'776'000'000);
 
@@ -294,7 +305,7 @@ TEST_CASE("an end with survivors does not free the lock") {
 TEST_CASE("--break fails if it cannot free the lock after the job has stopped") {
   RedisServer server;
   const OnceJob job(server);
-  Run holder = job.hold(kUnaware);
+  Run holder = job.hold(kNoRenewal);
   Run breaking = start_break(redlock(server, kBreak));
   server.command({"ACL", "SETUSER", "default", "-del"});
   holder.signal(SIGTERM);
@@ -308,7 +319,7 @@ TEST_CASE("--break fails if it cannot free the lock after the job has stopped") 
 TEST_CASE("a broken lock is shown as such, and not as a running job") {
   team::Fleet fleet = team::single_or_degraded();
   VirtualTime& time = fleet.time;
-  Run holder = time.launch({"--ttl", "1h", "job", "-c", "echo; exec sleep 600"}).start();
+  Run holder = time.launch(kNoRenewal).args({"job", "-c", "echo; exec sleep 600"}).start();
   holder.run_until([&holder] { return !holder.out().empty(); });
   time.host = "db1";
   start_break(time.launch(kBreak).args({"--note", "hung"}).env("SUDO_USER", "bob"));
@@ -331,7 +342,8 @@ TEST_CASE("a broken lock is shown as such, and not as a running job") {
 TEST_CASE("a scheduled run waits for a broken lock, unless it has -n") {
   team::Fleet fleet = team::single_or_degraded();
   VirtualTime& time = fleet.time;
-  const Args line{"--ttl", "1h", "--schedule", team::kDaily, "job", "-c"};
+  Args line = kNoRenewal;
+  line.append_range(Args{"--schedule", team::kDaily, "job", "-c"});
   Run hung = time.launch(line).args({"echo; exec sleep 600"}).start();
   hung.run_until([&hung] { return !hung.out().empty(); });
   time.advance_to(team::kDay + 1);
@@ -353,7 +365,7 @@ TEST_CASE("a scheduled run reports its time as skipped if a broken lock outlasts
   RedisServer server;
   VirtualTime time(server);
   const OnceJob job(server);
-  const Run holder = job.hold(kUnaware);
+  const Run holder = job.hold(kNoRenewal);
   start_break(redlock(server, kBreak));
 
   time.advance_to(team::kMinute - 3);

@@ -26,7 +26,7 @@ const Args kBreak{"--break", "--yes", "job"};
 
 /// The holder does not renew during a test, so it never notices a break.
 Run start_holder(Launch launch) {
-  Run run = launch.args({"--ttl", "1h", "job", "sh", "-c", "echo; exec sleep 3600"}).start();
+  Run run = launch.args(kNoRenewal).args({"job", "sh", "-c", "echo; exec sleep 3600"}).start();
   run.run_until([&run] { return !run.out().empty(); });
   return run;
 }
@@ -108,7 +108,7 @@ TEST_CASE("the holder and the history name who has used --break") {
 TEST_CASE("a run that ends first reports a --break, but does not take a deleted key for one") {
   RedisServer server;
   const OnceJob job(server);
-  Run ending = job.hold({"--ttl", "1h"}, 3);
+  Run ending = job.hold(kNoRenewal, 3);
   Run breaking = start_break(redlock(server, kBreak));
   job.finish();
   CHECK_EXIT(breaking.wait(), exit_with(0));

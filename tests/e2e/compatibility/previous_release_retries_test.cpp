@@ -137,5 +137,27 @@ TEST_CASE("in a mixed fleet, the wait for a holder causes no overlap and repeats
   }
 }
 
+TEST_CASE("a live holder of the previous release with a long TTL is never overlapped") {
+  SKIP_UNLESS(has_previous_release());
+  const Args line{"--schedule", "30 * * * *", "--ttl", "5m"};
+  for (const std::size_t servers : {1U, 3U}) {
+    CAPTURE(servers);
+    CrashingJob site(servers);
+    Run holder = site.hold(line, program_of(Version::previous));
+
+    // That release renews this lease every 100s, so it can look dead.
+    site.time.advance_to(60 * kMinute);
+    site.set_lease(210);
+    Run next = site.start_waiting(line);
+    CHECK_SAFETY(site.job.starts() == "2030-01-07T02:30Z;");
+
+    site.job.finish();
+    CHECK_EXIT(holder.wait(), exit_with(0));
+    CHECK_EXIT(next.wait(), exit_with(0));
+    CHECK(site.job.starts() == "2030-01-07T02:30Z;2030-01-07T03:30Z;");
+    CHECK_SAFETY(!site.job.has_overlapped());
+  }
+}
+
 }  // namespace
 }  // namespace redlock::test::mixed_retries

@@ -18,7 +18,7 @@ struct Held {
   RedisServer server;
   TempDir dir;
   std::string go = dir.file("go");
-  Run holder = probe_job(server, {"--ttl", "1h"}, {"touch", dir.file("in"), "await", go}).start();
+  Run holder = probe_job(server, kNoRenewal, {"touch", dir.file("in"), "await", go}).start();
 
   Held() {
     REQUIRE(wait_until([this] { return exists(dir.file("in")); }));

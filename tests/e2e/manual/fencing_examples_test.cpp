@@ -47,8 +47,8 @@ class Examples {
   ProcessResult write_late(const std::string& write, const std::string& read) {
     const auto stored = [&] { return shell(read).out; };
     const std::string go = dir_.file("go");
-    Run former = job({"--ttl", "60s"}, write + " 1 && " + write + " 2 && touch ready && " +
-                                           "until [ -e go ]; do sleep 0.02; done; " + write + " 4")
+    Run former = job(kNoRenewal, write + " 1 && " + write + " 2 && touch ready && " +
+                                     "until [ -e go ]; do sleep 0.02; done; " + write + " 4")
                      .start();
     REQUIRE_MESSAGE(wait_until([this] { return exists(dir_.file("ready")); }), former.err());
     CHECK(stored() == "2\n");

@@ -55,7 +55,7 @@ inline void cron(const VirtualTime& time, const std::string& name, const std::st
 /// closed.
 inline Run start_job(const VirtualTime& time, const Args& options, const Pipe& input,
                      const std::string& script = "echo on; cat") {
-  Run run = time.launch(options + Args{"-q", "--ttl", "1h", "job", "-c", script})
+  Run run = time.launch(options + kNoRenewal + Args{"-q", "job", "-c", script})
                 .descriptor(0, input.reader.get())
                 .start();
   run.run_until([&run] { return !run.out().empty(); });

@@ -196,7 +196,7 @@ class FaultTest {
 
   void hold(const Args& args) {
     const Args command{"sh", "-c", "echo started; exec sleep 3600"};
-    Run& run = holders_.emplace_back(direct({"--ttl", "1h"}).args(args).args(command).start());
+    Run& run = holders_.emplace_back(direct(kNoRenewal).args(args).args(command).start());
     run.run_until([&] { return !run.out().empty(); });
   }
 

@@ -245,14 +245,14 @@ class Fleet {
     receive(Reporter::runs, time().launch(line).args({job.name, "-c", command}).run());
   }
 
-  /// The command runs until its input is closed. The TTL is long enough to need no renewal.
+  /// The command runs until its input is closed.
   void start_long_run(const Job& job, Time duration) {
     ++runs_;
     const std::string started = directory_.file(std::to_string(now_));
     long_run_input_.emplace();
     long_run_.emplace(time()
-                          .launch({"-q", "--ttl", "1h", "--schedule", job.schedule, job.name, "--",
-                                   "tee", started})
+                          .launch(kNoRenewal)
+                          .args({"-q", "--schedule", job.schedule, job.name, "--", "tee", started})
                           .descriptor(0, long_run_input_->reader.get())
                           .start());
     long_run_->run_until([&started] { return exists(started); });

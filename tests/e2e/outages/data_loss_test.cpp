@@ -35,7 +35,8 @@ struct EmptyRestartScenario {
 
 TEST_CASE("an empty restart of a single server allows an overlap of about the grace period") {
   allow_concurrent_jobs(2);
-  const EmptyRestartScenario scenario({"--ttl", "60s", "-k", "3s", "-w", "30s"});
+  const EmptyRestartScenario scenario(
+      {"--ttl", "2m", "--node-timeout", "19s", "-k", "3s", "-w", "30s"});
   const JobLog log = read_log(scenario.log);
   CHECK(overlap(log) != "");
   CHECK(last_activity_time(log, "first") > entry_time(log, "second"));
@@ -55,7 +56,7 @@ TEST_CASE("a full server evicts the lock with volatile-lru but not with noevicti
     CAPTURE(policy);
     RedisServer server({.arguments = {"--maxmemory", "8mb", "--maxmemory-policy", policy}});
     const TempDir dir;
-    Run run = probe_job(server, {"--ttl", "60s"}, {"await", dir.file("go")}).start();
+    Run run = probe_job(server, kNoRenewal, {"await", dir.file("go")}).start();
     REQUIRE(wait_until([&server] { return server.exists(kJobKey); }));
     // Write more non-expiring data than maxmemory allows.
     for (int i = 0; i < 100; ++i) {

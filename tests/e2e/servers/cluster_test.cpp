@@ -371,7 +371,7 @@ TEST_CASE("--check names the ttl that outlasts a failover of the cluster") {
   const ProcessResult result = redlock({"-r", cluster.url(), "--check", "--json"}).run();
   CHECK_EXIT(result, exit_with(0));
   CHECK(
-      contains(result.out, "(cluster-node-timeout), which can stop a running job; add --ttl 60s"));
+      contains(result.out, "(cluster-node-timeout), which can stop a running job; add --ttl 50s"));
   CHECK(contains(result.out, "about 25.5s"));
   CHECK(!contains(result.out, "a failover to it"));
 }

@@ -265,7 +265,7 @@ TEST_CASE("a slow name server is not an outage, so a held lock is not retried") 
   const NameServer slow(NameServer::kFirst);
   const HostsFile names;
   RedisServer server;
-  Run holder = redlock(server, {"--ttl", "5m", "job", "sleep", "300"}).start();
+  Run holder = redlock(server, kNoRenewal).args({"job", "sleep", "300"}).start();
   holder.run_until([&] { return server.exists(kJobKey); });
 
   server.reset_counters();

@@ -73,7 +73,7 @@ TEST_CASE("a password command may take longer than the TTL, and runs once for al
 TEST_CASE("a slow password command is not an outage, so a held lock is not retried") {
   RedisServer server({.password = "pw"});
   Run holder =
-      redlock(server, {"--ttl", "5m", "job", "sleep", "300"}).env("REDISCLI_AUTH", "pw").start();
+      redlock(server, kNoRenewal).args({"job", "sleep", "300"}).env("REDISCLI_AUTH", "pw").start();
   holder.run_until([&] { return server.exists(kJobKey); });
 
   server.reset_counters();

@@ -237,12 +237,12 @@ TEST_CASE("--check suggests a TTL that outlasts a Sentinel failover") {
     return redlock({"-r", group.url(), "--ttl", ttl, "--check", "--json"}).run().out;
   };
   CHECK(contains(check("30s"), "33.0s (down-after-milliseconds), which can stop a running job"));
-  CHECK(contains(check("65s"), "use --ttl 70s"));
+  CHECK(contains(check("55s"), "use --ttl 60s"));
   CHECK_FALSE(contains(check("65s"), "--schedule has"));
   CHECK(contains(redlock({"-r", group.url(), "--check", "--json"}).run().out,
-                 "add --ttl 70s to each job that gets less; one whose --schedule has an interval "
+                 "add --ttl 60s to each job that gets less; one whose --schedule has an interval "
                  "of 2m or more is protected"));
-  CHECK(contains(check("70s"), "the lease outlasts it"));
+  CHECK(contains(check("60s"), "the lease outlasts it"));
 }
 
 TEST_CASE("--check warns of a replica on which the user or a permission is missing") {

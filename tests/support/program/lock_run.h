@@ -34,6 +34,9 @@ inline const std::string kJobKey = "lock:job";
 inline const std::string kJobFence = "{lock:job}:fence";
 inline const std::string kJobHistory = "{lock:job}:history{}:fence";
 
+/// The options of a holder that does not renew during a test, and so notices no change of its key.
+inline const std::vector<std::string> kNoRenewal{"--ttl", "1h", "--node-timeout", "15m"};
+
 /// True when nothing but fencing counters and histories is left on the server.
 bool only_records_left(RedisServer& server);
 

@@ -278,7 +278,7 @@ TEST_CASE("inconsistent timings are a configuration error that shows each of the
   const std::string sum = option_error({"-k", "20s"}).message;
   CAPTURE(sum);
   for (const char* const part : {"ttl of 30.0s", "--kill-after 20.0s", "--kill-margin 1.5s",
-                                 "10.0s", "1.5s", "drift 302ms", "--ttl 40s"}) {
+                                 "10.0s", "1.5s", "drift 302ms", "--ttl 36s"}) {
     CAPTURE(std::string(part));
     CHECK(contains(sum, part));
   }

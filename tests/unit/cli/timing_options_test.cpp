@@ -52,8 +52,36 @@ TEST_CASE("--ttl auto changes no other duration") {
        {&core::Timing::node_timeout, &core::Timing::kill_after, &core::Timing::kill_margin})
     CHECK(timing.*member == plain.*member);
   CHECK(timing.connect_limit() == plain.connect_limit());
-  CHECK(lock_of({"--ttl", "5m", "--schedule", "@daily"}).timing.renew_interval ==
-        Duration::seconds(100));
+}
+
+TEST_CASE("a holder renews every 10 s, unless its TTL is shorter or its node timeout longer") {
+  const std::pair<Words, int> rows[] = {{{"--ttl", "6s"}, 2},
+                                        {{"--ttl", "31s"}, 10},
+                                        {{"--ttl", "5m"}, 10},
+                                        {{"--ttl", "30d"}, 10},
+                                        {{"--ttl", "5m", "--node-timeout", "9.9s"}, 10},
+                                        {{"--ttl", "5m", "--node-timeout", "10s"}, 11},
+                                        {{"--ttl", "5m", "--node-timeout", "20s"}, 21},
+                                        {{"--schedule", "@daily", "--node-timeout", "20s"}, 21},
+                                        {{"--ttl", "1h", "--node-timeout", "15m"}, 901}};
+  for (const auto& [args, seconds] : rows)
+    CHECK(lock_of(args).timing.renew_interval == Duration::seconds(seconds));
+}
+
+TEST_CASE("timeouts that fit beside a renewal interval of TTL/3 are accepted") {
+  // The grace period takes what such an interval, the timeouts, the margin and the drift leave.
+  for (const int ttl_ms : {36'000, 45'000, 60'000, 300'000, 3'600'000}) {
+    const int rest_ms = ttl_ms - (ttl_ms / 3) - 2'000 - (ttl_ms / 100) - 2;
+    for (const int timeout_ms : {1'000, 9'999, 10'000, 10'500, (ttl_ms / 3) - 1'000}) {
+      if (timeout_ms * 2 > rest_ms) continue;
+      CAPTURE(ttl_ms);
+      CAPTURE(timeout_ms);
+      const auto text = [](int ms) { return std::to_string(ms) + "ms"; };
+      CHECK(ttl_seconds({"--ttl", text(ttl_ms), "--kill-margin", "2s", "--node-timeout",
+                         text(timeout_ms), "-k", text(rest_ms - (timeout_ms * 2))}) ==
+            ttl_ms / 1000);
+    }
+  }
 }
 
 TEST_CASE("auto is accepted from every source, and overridden like a duration") {

@@ -270,6 +270,7 @@ TEST_CASE("COMMAND starts without the lock after 5s of silence, within a longer 
   core::LeaseConfig config = waiter(ms(6000));
   config.timing = core::Timing::for_ttl(Duration::seconds(120));
   config.timing.node_timeout = Duration::seconds(10);
+  config.timing.renew_interval = core::renew_interval_for(config.timing.ttl, Duration::seconds(10));
   config.timing.strict_node_timeout = true;
   LeaseDriver d(config);
   wait_for_cooldown(d, ms(1000));

@@ -82,7 +82,7 @@ TEST_CASE("a joined run uses the outer TTL and keeps its own grace period if it 
   CHECK(core::check(joined.lock.timing) == core::TimingError::none);
 }
 
-TEST_CASE("a joined run renews as often as an outer run with --ttl auto") {
+TEST_CASE("a joined run renews every 10 s under any long lease") {
   config::LeaseDetails outer;
   outer.ttl = Duration::seconds(300);
   const auto interval = [&outer] {
@@ -90,7 +90,7 @@ TEST_CASE("a joined run renews as often as an outer run with --ttl auto") {
   };
   CHECK(interval() == Duration::seconds(10));
   outer.ttl = Duration::seconds(3600);
-  CHECK(interval() == Duration::seconds(1200));
+  CHECK(interval() == Duration::seconds(10));
 }
 
 }  // namespace
