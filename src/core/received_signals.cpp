@@ -47,9 +47,8 @@ void ReceivedSignals::add_hup(TimePoint now, const SignalArrived& signal) {
     hups_ = {.signal = SIGHUP, .at = now, .follows_exit = has_exited_, .may_be_reload = true};
   hups_until_ = std::max(hups_until_, now + kHupWindow);
 
-  // The kernel sends HUP only if the terminal or its shell is gone, but may do so before it takes
-  // the terminal away.
-  if (!signal.terminal_is_lost && !signal.from_kernel) return;
+  // The kernel sends HUP only if a terminal or a shell is gone.
+  if (!signal.has_terminal && !signal.from_kernel) return;
   hups_.may_be_reload = false;
   if (signal.is_caught && !has_exited_) hups_until_ = TimePoint::never();
 }

@@ -1,8 +1,11 @@
 // The signals that a run has received from outside its tree, and whether they have stopped the job.
 //
 // A job is *stopped* by TERM, INT or QUIT. A job may also ignore HUP or reload, so HUP stops it
-// only if COMMAND, or its last leftover process, ends within 10 s. A hangup of the terminal has no
-// such limit if COMMAND catches it, because a shell runs its trap only after the current command.
+// only if COMMAND, or its last leftover process, ends within 10 s. A *hangup* has no such limit if
+// COMMAND catches it, because a shell runs its trap only after the current command.
+//
+// Every HUP for a run with a terminal counts as a hangup. That terminal need not be the one that
+// has hung up: sudo keeps its own, and passes the signal on.
 #pragma once
 
 #include <bitset>
@@ -26,7 +29,7 @@ struct SignalArrived {
   bool from_kernel = false;           ///< from the terminal, its hang-up, or a timer
   bool delivered_to_command = false;  ///< the kernel also delivered it to COMMAND
   bool from_tree = false;             ///< sent by COMMAND, or by a descendant that still exists
-  bool terminal_is_lost = false;      ///< a HUP, and the run no longer has its terminal
+  bool has_terminal = false;          ///< the run has started with a controlling terminal
   bool is_caught = false;             ///< a HUP, and COMMAND has a handler for it
 };
 
@@ -35,7 +38,7 @@ struct StopCause {
   int signal = 0;
   TimePoint at;                ///< when the runner has read it
   bool follows_exit = false;   ///< COMMAND had already exited
-  bool may_be_reload = false;  ///< a HUP without a lost terminal
+  bool may_be_reload = false;  ///< a HUP that is no hangup
 };
 
 class ReceivedSignals {

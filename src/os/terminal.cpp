@@ -85,10 +85,6 @@ Terminal::Terminal(bool in_background) : in_background_(in_background) {
   }
 }
 
-bool Terminal::is_lost() const {
-  return exists_ && !open_terminal();
-}
-
 void Terminal::before_stop(pid_t guard) {
   if (!exists_) return;
   const UniqueFd terminal = open_terminal();

@@ -27,8 +27,6 @@ class Terminal {
 
   /// Whether there is a controlling terminal, even if this job is in the background for now.
   bool exists() const { return exists_; }
-  /// Whether that terminal has gone since, as after a hangup.
-  bool is_lost() const;
 
   /// Call these before the runner stops together with COMMAND, and after it continues. If a
   /// descendant of `guard` led the foreground group (COMMAND is a shell), after_stop() returns the

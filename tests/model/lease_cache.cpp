@@ -61,7 +61,7 @@ core::Release release_after(const std::vector<core::SupervisionInput>& events) {
 core::Release release_of(Exit exit) {
   const core::CommandEnded exit_0;
   const core::ProcessesEnded all_ended;
-  const core::SignalArrived hangup{.number = SIGHUP, .terminal_is_lost = true};
+  const core::SignalArrived hangup{.number = SIGHUP, .has_terminal = true};
   const core::Survivors survivors{.is_watched = true};
 
   if (exit == Exit::none) return {.limit = kReleaseTimeout};

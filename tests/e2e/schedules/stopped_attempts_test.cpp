@@ -157,14 +157,13 @@ TEST_CASE("under nohup, a job that finishes after a hangup is a success") {
   CHECK_FALSE(job.runs_again());
 }
 
-TEST_CASE("on a terminal that still exists, status 0 after HUP is a success") {
+TEST_CASE("status 0 after HUP fails an attempt even if the terminal remains, as under sudo") {
   const StoppedJob job;
-  ShellSession shell(lock_prefix(job.server, {"--once-for", "1"}));
-  shell.enter("$L sh -c 'trap \"exit 0\" HUP; echo on$((1))ce; while :; do sleep 0.05; done'");
-  shell.expect_output("on1ce");
-  ::kill(shell.processes("redlock-run").at(0), SIGHUP);
-  shell.expect_prompt(0);
-  CHECK_FALSE(job.runs_again());
+  const Terminal terminal;
+  Run run = job.start(job.launch(kOnce, job.handler).on_terminal(terminal.path()));
+  run.signal(SIGHUP);
+  CHECK_EXIT(run.wait(), killed_by(SIGHUP));
+  CHECK(job.runs_again());
 }
 
 TEST_CASE("the terminal is restored after a stopped attempt") {

@@ -379,7 +379,7 @@ void Host::hang_up() {
   world_.record(index, "loses its terminal");
   if (run_) world_.checks.stops.on_hangup(*this);
   post(core::SignalArrived{
-      .number = SIGHUP, .terminal_is_lost = true, .is_caught = command_.job.handles_signals});
+      .number = SIGHUP, .has_terminal = true, .is_caught = command_.job.handles_signals});
   if (guard.job_alive()) guard.end_on_signal(SIGHUP, /*is_hangup=*/true);
 }
 

@@ -14,8 +14,8 @@ using Inputs = std::vector<SupervisionInput>;
 
 const SignalArrived kTerm{.number = SIGTERM};
 const SignalArrived kHup{.number = SIGHUP};
-const SignalArrived kHangup{.number = SIGHUP, .terminal_is_lost = true};
-const SignalArrived kCaughtHangup{.number = SIGHUP, .terminal_is_lost = true, .is_caught = true};
+const SignalArrived kHangup{.number = SIGHUP, .has_terminal = true};
+const SignalArrived kCaughtHangup{.number = SIGHUP, .has_terminal = true, .is_caught = true};
 const CommandEnded kExit0;
 const Survivors kWatched{.is_watched = true};
 
