@@ -109,38 +109,53 @@ UniqueFd mount_procfs() {
   return UniqueFd(static_cast<int>(::syscall(SYS_fsmount, context.get(), FSMOUNT_CLOEXEC, 0)));
 }
 
-/// Calls `visit` with each non-zero number in a whitespace-separated file until it returns false.
+/// Calls `visit` with each byte of a file of any size until it returns false.
 template <class Visit>
-void for_each_number_of(int base, const char* path, const Visit& visit) {
+void for_each_byte_of(int base, const char* path, const Visit& visit) {
   const UniqueFd file(::openat(base, path, O_RDONLY | O_CLOEXEC));
   if (!file) return count_failed_read();
 
   std::array<char, 4096> text;
-  pid_t number = 0;
   for (;;) {
     const ssize_t got = ::read(file.get(), text.data(), text.size());
     if (got < 0) count_failed_read();
     if (got <= 0) return;
     for (const char c : std::span(text).first(static_cast<std::size_t>(got))) {
-      if (is_digit(c)) {
-        number = number * 10 + (c - '0');
-      } else if (number != 0) {
-        if (!visit(std::exchange(number, 0))) return;
-      }
+      if (!visit(c)) return;
     }
   }
 }
 
-std::optional<std::uint64_t> signal_set_of(pid_t pid, std::string_view label) {
-  std::array<char, 4096> buffer;
-  const std::string_view all = read_process_file(pid, "status", buffer);
-  const std::size_t start = all.find(label);
-  if (start == std::string_view::npos) return std::nullopt;
+/// Calls `visit` with each non-zero number in a whitespace-separated file until it returns false.
+template <class Visit>
+void for_each_number_of(int base, const char* path, const Visit& visit) {
+  pid_t number = 0;
+  for_each_byte_of(base, path, [&](char c) {
+    if (is_digit(c)) number = number * 10 + (c - '0');
+    return is_digit(c) || number == 0 || visit(std::exchange(number, 0));
+  });
+}
 
-  std::uint64_t bits = 0;
-  std::from_chars(all.data() + start + label.size(), all.data() + all.size(), bits, 16);
+/// Reads the signal set in the line of /proc/PID/status that begins with `label`. The line of the
+/// groups precedes it, and can be hundreds of kilobytes long.
+std::optional<std::uint64_t> signal_set_of(pid_t pid, std::string_view label) {
+  std::array<char, 64> buffer;
+  std::size_t size = 0;
+  std::optional<std::uint64_t> bits;
+  for_each_byte_of(get_root().base, path_of(pid, "status").data(), [&](char c) {
+    if (c != '\n') {
+      if (size < buffer.size()) buffer[size++] = c;
+      return true;
+    }
+
+    const std::string_view line(buffer.data(), std::exchange(size, 0));
+    if (!line.starts_with(label)) return true;
+    bits = parse_integer<std::uint64_t>(line.substr(label.size()), 16);
+    return false;
+  });
+
   // In /proc, signal 1 is bit 0; in the result it is bit 1.
-  return bits << 1;
+  return bits.transform([](std::uint64_t set) { return set << 1U; });
 }
 
 }  // namespace
@@ -256,11 +271,11 @@ bool waits_for_child(pid_t pid) {
 }
 
 std::optional<std::uint64_t> pending_signals_of(pid_t pid) {
-  return signal_set_of(pid, "\nShdPnd:\t");
+  return signal_set_of(pid, "ShdPnd:\t");
 }
 
 bool catches_signal(pid_t pid, int signal) {
-  return (signal_set_of(pid, "\nSigCgt:\t").value_or(0) >> signal & 1U) != 0;
+  return (signal_set_of(pid, "SigCgt:\t").value_or(0) >> signal & 1U) != 0;
 }
 
 std::array<char, 16> process_name(pid_t pid) {

@@ -1,5 +1,6 @@
 #include <doctest/doctest.h>
 #include <fcntl.h>
+#include <grp.h>
 #include <signal.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
@@ -10,15 +11,18 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <ranges>
 #include <set>
 #include <string>
 #include <thread>
+#include <vector>
 
 #include "os/procfs.h"
 #include "os/signals.h"
 #include "support/base/temp_dir.h"
 #include "support/base/wait.h"
 #include "support/processes/forked.h"
+#include "support/runner/requirements.h"
 #include "unit/os/tree_helpers.h"
 
 namespace redlock::os {
@@ -232,6 +236,28 @@ TEST_CASE("pending signals are read from /proc") {
     EXPECT_IN_CHILD(pending_signals_of(::getpid()) == both);
     EXPECT_IN_CHILD(pending_signals() == both);
   });
+}
+
+TEST_CASE("pending and caught signals are read for a user with any number of groups") {
+  SKIP_UNLESS(test::is_privileged());
+  for (const gid_t count : {0U, 400U, 20'000U}) {
+    CAPTURE(count);
+    const auto groups = std::views::iota(1'000'000'000U, 1'000'000'000U + count) |
+                        std::ranges::to<std::vector<gid_t>>();
+    test::in_child([&groups] {
+      EXPECT_IN_CHILD(::setgroups(groups.size(), groups.data()) == 0);
+      ::signal(SIGHUP, SIG_DFL);
+      EXPECT_IN_CHILD(!catches_signal(::getpid(), SIGHUP));
+      ::signal(SIGHUP, [](int) {});
+      EXPECT_IN_CHILD(catches_signal(::getpid(), SIGHUP));
+
+      sigset_t all;
+      ::sigfillset(&all);
+      ::sigprocmask(SIG_SETMASK, &all, nullptr);
+      ::kill(::getpid(), SIGTERM);
+      EXPECT_IN_CHILD(pending_signals_of(::getpid()) == std::uint64_t{1} << SIGTERM);
+    });
+  }
 }
 
 }  // namespace
