@@ -71,10 +71,10 @@ Bounds first_unexcused(const Job& job, ScheduledTimes& times, WallTime time) {
 }
 
 Bounds find_due_time(const Job& job, const Events& events, ScheduledTimes& times,
-                     const Baseline& baseline) {
+                     WallTime first_run) {
   // Rule 1. This skips the time of the first run; the loop restores it unless that has succeeded.
-  const WallTime done = std::max(done_until(job, events, times), baseline.success);
-  const WallTime before_schedule = baseline.first_run + kLookAhead;
+  const WallTime done = done_until(job, events, times);
+  const WallTime before_schedule = first_run + kLookAhead;
   Bounds due = first_unexcused(job, times, std::max(done, before_schedule));
 
   for (const Event& event : events) {
@@ -99,9 +99,8 @@ Bounds find_due_time(const Job& job, const Events& events, ScheduledTimes& times
 
 }  // namespace
 
-void set_due_time(Schedule& schedule, const Job& job, const Events& events, ScheduledTimes& times,
-                  const Baseline& baseline) {
-  const Bounds due = find_due_time(job, events, times, baseline);
+void set_due_time(Schedule& schedule, const Job& job, const Events& events, ScheduledTimes& times) {
+  const Bounds due = find_due_time(job, events, times, schedule.valid_after);
   schedule.due = due.earliest;
   schedule.latest_due = due.latest;
 

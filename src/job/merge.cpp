@@ -187,7 +187,7 @@ Job merge(const config::Config& config, std::string name, const JobCopies& copie
 
   const Events events = collect_events(job, copies);
   merge_recorded_runs(job, events);
-  job.schedule = merge_schedule(job, copies, events);
+  job.schedule = merge_schedule(job, events);
 
   job.has_record = job.schedule || std::ranges::any_of(copies, has_occurrence_ids);
   job.has_unlisted_token = std::ranges::any_of(copies, has_counter_above_history);

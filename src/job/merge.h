@@ -76,7 +76,7 @@ std::optional<OccurrenceStatus> merge_occurrence(const config::OccurrenceConfig&
 void merge_past_pauses(Job& job, const JobCopies& copies);
 Events collect_events(const Job& job, const JobCopies& copies);
 void merge_recorded_runs(Job& job, const Events& events);
-std::optional<Schedule> merge_schedule(const Job& job, const JobCopies& copies, const Events& all);
+std::optional<Schedule> merge_schedule(const Job& job, const Events& all);
 
 /// The latest starts of `record`, for collect_events(): back to the last success. With a schedule,
 /// that is the last scheduled one, and they are at least ten, or `count` if that is more.

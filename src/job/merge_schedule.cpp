@@ -11,8 +11,6 @@ namespace {
 
 /// With this many other schedules in use at once, runs count as alternating: no edit explains it.
 constexpr std::size_t kManySchedules = 3;
-/// A record with this many starts may have lost older ones.
-constexpr std::ptrdiff_t kFullRecord = 60;
 
 /// The events that are for a scheduled time: all with a schedule, and the starts that have the ID
 /// of such a time, as from --once-for or release 1.0.0. Sets `details.due` of the latter.
@@ -60,7 +58,7 @@ std::optional<store::StartDetails> alternative_of(const Job& job, const Events& 
 
 /// Finds the first run since the last change of the schedule; for a job that has always had this
 /// schedule, any time before its last success.
-Baseline find_first_run(const Job& job, const Events& events, ScheduledTimes& times) {
+WallTime find_first_run(const Job& job, const Events& events, ScheduledTimes& times) {
   WallTime first = job.now;
   const Event* following = nullptr;
   for (const Event& event : events) {
@@ -71,43 +69,18 @@ Baseline find_first_run(const Job& job, const Events& events, ScheduledTimes& ti
       if (following != nullptr && event.run &&
           times.time_of(event.run->occurrence) == following->details.due)
         first = following->time;
-      return {.first_run = first, .follows_change = true};
+      return first;
     }
 
     following = &event;
     first = std::min(first, event.first_time);
   }
-  return {.first_run = first};
-}
-
-/// Release 2.0.0 and earlier ones let a full record drop even the last scheduled success and the
-/// first run. If that may have happened, this estimates them from the history.
-void add_dropped_runs(Baseline& baseline, const Job& job, const JobCopies& copies,
-                      const Events& all, const Events& scheduled, const ScheduledTimes& times) {
-  const auto oldest_start = [](const Events& events) {
-    return std::ranges::find_if(events.rbegin(), events.rend(), &Event::counts);
-  };
-  const bool is_full = std::ranges::count_if(all, &Event::counts) >= kFullRecord;
-  if (!is_full || oldest_start(scheduled) == scheduled.rend() ||
-      std::ranges::any_of(scheduled, &Event::is_success))
-    return;
-
-  // A success before the whole record may have had a schedule. A later one hides its time.
-  baseline.success = job.last_success().value_or(kEpoch);
-  if (baseline.success >= oldest_start(all)->time)
-    baseline.success = oldest_start(scheduled)->time - schedule::kLookAhead - Seconds(1);
-
-  // The history has the time of its own first run, so go back to just before its scheduled time.
-  for (const JobCopy& copy : copies) {
-    if (copy.history.runs.empty() || baseline.follows_change) continue;
-    const WallTime oldest = times.occurrence_at(job.now - whole_seconds(copy.history.age));
-    baseline.first_run = std::min(baseline.first_run, oldest - schedule::kLookAhead - Seconds(1));
-  }
+  return first;
 }
 
 }  // namespace
 
-std::optional<Schedule> merge_schedule(const Job& job, const JobCopies& copies, const Events& all) {
+std::optional<Schedule> merge_schedule(const Job& job, const Events& all) {
   const auto latest = std::ranges::find_if(all, &Event::has_schedule);
   if (latest == all.end()) return std::nullopt;
 
@@ -120,10 +93,8 @@ std::optional<Schedule> merge_schedule(const Job& job, const JobCopies& copies, 
   const auto success = std::ranges::find_if(events, &Event::is_success);
   if (success != events.end()) schedule.last_success = success->run;
 
-  Baseline baseline = find_first_run(job, events, times);
-  schedule.valid_after = baseline.first_run;
-  add_dropped_runs(baseline, job, copies, all, events, times);
-  set_due_time(schedule, job, events, times, baseline);
+  schedule.valid_after = find_first_run(job, events, times);
+  set_due_time(schedule, job, events, times);
 
   const Duration paused_for = job.pause ? job.pause->remaining : Duration();
   if (!paused_for.is_infinite())

@@ -116,7 +116,6 @@ void History::merge(const History& other) {
   if (other.success_age && (!success_age || other.success_age < success_age)) {
     success_age = other.success_age;
   }
-  age = std::max(age, other.age);
   if (!trimmed_failure) trimmed_failure = other.trimmed_failure;
   runs.append_range(other.runs);
 }
@@ -187,7 +186,6 @@ std::optional<History> parse_history(const redis::Reply& reply) {
   const Duration clock = current_clock(*updated_at, Duration::milliseconds(parts[1].integer), text);
   History history{
       .fence = *fence,
-      .age = clock,
       .is_full = *count > kMaxHistoryEntries * 3 / 4 || text.size() > kMaxEntriesBytes * 3 / 4};
   if (*success > Duration()) history.success_age = std::max(clock - *success, Duration());
 

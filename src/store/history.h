@@ -74,8 +74,6 @@ struct History {
   std::uint64_t fence = 0;
   /// Time since the last successful run, which may no longer be in `runs`.
   std::optional<Duration> success_age = {};
-  /// Time since the first run that was ever recorded in this history.
-  Duration age = {};
   std::vector<HistoryEntry> runs = {};
   /// The last failure that was trimmed from `runs`, if the history has kept it.
   std::optional<HistoryEntry> trimmed_failure = {};

@@ -238,7 +238,7 @@ TEST_CASE("--check suggests a TTL that outlasts a Sentinel failover") {
   };
   CHECK(contains(check("30s"), "33.0s (down-after-milliseconds), which can stop a running job"));
   CHECK(contains(check("55s"), "use --ttl 60s"));
-  CHECK_FALSE(contains(check("65s"), "--schedule has"));
+  CHECK_FALSE(contains(check("55s"), "--schedule has"));
   CHECK(contains(redlock({"-r", group.url(), "--check", "--json"}).run().out,
                  "add --ttl 60s to each job that gets less; one whose --schedule has an interval "
                  "of 2m or more is protected"));

@@ -129,23 +129,28 @@ TEST_CASE("a run with the ID of a scheduled time makes up for that time, and for
   }
 }
 
-TEST_CASE("a success before the whole record counts, because 2.0.0 has dropped its line") {
+TEST_CASE("a job keeps its alarm if 2.0.0 has dropped the line of its last success") {
   Nightly job = healthy();
   job.succeed(night(5));
   for (Time day = 6; day <= 100; ++day) job.fail(night(day));
-  const Time now = night(100) + (2 * kHour);
-  const auto due_without_old_lines = [&job] {
-    JobCopy copy = job.server.read(now);
-    std::erase_if(copy.starts, [](const core::Start& start) {
-      return store::start_time(start) < from_unix(night(40));
-    });
-    return to_unix(test::merged({copy}, {}, now).schedule.value().due);
-  };
-  CHECK(due_without_old_lines() == night(6));
 
-  // A later success of other work hides its time, so the oldest failure is due.
-  job.finish(job.manual_run(night(100) + kHour, 1));
-  CHECK(due_without_old_lines() == night(40));
+  const Time now = night(100) + (2 * kHour);
+  JobCopy copy = job.server.read(now);
+  std::erase_if(copy.starts, [](const core::Start& start) {
+    return store::start_time(start) < from_unix(night(40));
+  });
+  CHECK(to_unix(test::merged({copy}, {}, now).schedule.value().due) == night(40));
+}
+
+TEST_CASE("a run before the job had a schedule never moves the due time of its failures back") {
+  Nightly job;
+  job.finish(job.manual_run(night(0) + kHour, 1));
+  for (Time day = 3; day <= 100; ++day) {
+    CAPTURE(day);
+    job.fail(night(day));
+    CHECK(job.due(night(day) + kHour) == night(3));
+    CHECK(job.state(night(day) + kHour) == "failed");
+  }
 }
 
 TEST_CASE("a run that holds the lock has until the following time") {

@@ -216,7 +216,6 @@ class StoredJob {
     std::string value;
   };
   struct History {
-    std::int64_t created = 0;
     std::int64_t expiry = 0;
     std::uint64_t fence = 0;
     std::optional<std::int64_t> success = {};
@@ -230,7 +229,7 @@ class StoredJob {
   /// Deletes the keys that have expired.
   void expire(std::int64_t now) {
     if (holder_ && now >= lease_end_) holder_ = nullptr;
-    if (!has_history(now)) history_ = {.created = now};
+    if (!has_history(now)) history_ = {};
   }
 
   const std::vector<Entry>& starts_of(const std::string& id) const {
@@ -365,7 +364,6 @@ class StoredJob {
       return Duration::seconds(std::max<std::int64_t>(now - at, 0));
     };
     store::History history{.fence = history_.fence,
-                           .age = age(history_.created),
                            .is_full = history_.entries.size() > store::kMaxHistoryEntries * 3 / 4};
     if (history_.success) history.success_age = age(*history_.success);
     for (const Entry& entry : history_.entries) {

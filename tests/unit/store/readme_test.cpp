@@ -123,7 +123,6 @@ void check_history(const Example& example) {
   CHECK(example.key == history_key(job_key()));
   const std::optional<History> history = parse_history(read_reply(example));
   REQUIRE(history);
-  CHECK(history->age.ms() == 3317);
   CHECK(history->fence == 1798331868674);
   CHECK(history->success_age.value().ms() == 3317 - 3253);
   REQUIRE(history->runs.size() == 3);
