@@ -1,4 +1,8 @@
 // --forget: removes a job from all listings, unless it is paused.
+#include "admin/forget.h"
+
+#include <fmt/format.h>
+
 #include <algorithm>
 
 #include "admin/actions.h"
@@ -11,6 +15,7 @@
 #include "inspect/output.h"
 #include "job/read_job.h"
 #include "render/holder_text.h"
+#include "render/occurrence_text.h"
 #include "store/keys.h"
 
 namespace redlock::admin {
@@ -84,10 +89,8 @@ job::Job read_job_to_forget(const config::Config& config, client::BatchClient& c
 
 /// Returns the exit status: 0 if every server has replied and no run is active or about to be.
 int check_forgettable(const job::Job& job, Log& log) {
-  if (const int code = job::require_all_servers(job.problems, job.server_count(), log); code != 0) {
-    log.error("nothing was deleted, because --forget must be able to read every server");
+  if (const int code = require_servers_to_forget(job, "nothing was deleted", log); code != 0)
     return code;
-  }
   if (job.is_slot) {
     log.error("NAME is one slot of a job; omit the slot number to forget the whole job");
     return config::kExitUsage;
@@ -120,7 +123,28 @@ int report_forget_errors(const std::list<ForgetUpdate>& updates, Log& log) {
   return code;
 }
 
+/// Whether the latest attempt has ended without a success, and none has succeeded before.
+bool can_be_retried(const job::OccurrenceStatus& occurrence) {
+  using enum job::OccurrenceStatus::State;
+  return occurrence.state == failed || occurrence.state == unfinished ||
+         occurrence.state == exhausted;
+}
+
 }  // namespace
+
+int require_servers_to_forget(const job::Job& job, std::string_view outcome, Log& log) {
+  const int code = job::require_all_servers(job.problems, job.server_count(), log);
+  if (code == 0) return 0;
+
+  std::string text = fmt::format("{}, because --forget must be able to read every server", outcome);
+  if (job.is_complete() && job.occurrence && can_be_retried(*job.occurrence)) {
+    text += fmt::format("; to retry {}, run the job with {}, which needs only a quorum",
+                        render::occurrence_name(job.occurrence->id),
+                        render::retry_option(job.occurrence->starts));
+  }
+  log.error(text);
+  return code;
+}
 
 int forget_job(const config::Config& config, client::BatchClient& client, Log& log) {
   job::Job job = read_job_to_forget(config, client);

@@ -9,6 +9,7 @@
 
 #include "admin/actions.h"
 #include "admin/confirm.h"
+#include "admin/forget.h"
 #include "admin/write_pipeline.h"
 #include "config/exit_code.h"
 #include "inspect/job_json.h"
@@ -159,10 +160,8 @@ std::string unknown_occurrence_text(const config::OccurrenceConfig& occurrence,
 /// Returns the exit status: 0 if every server has replied, and the starts can be cancelled.
 int check_cancellable(const config::Config& config, const ForgetTarget& stored, Log& log) {
   const job::Job& job = stored.job;
-  if (const int code = job::require_all_servers(job.problems, job.server_count(), log); code != 0) {
-    log.error("nothing was changed, because --forget must be able to read every server");
+  if (const int code = require_servers_to_forget(job, "nothing was changed", log); code != 0)
     return code;
-  }
 
   if (!stored.is_known) {
     log.error(unknown_occurrence_text(config.lock.occurrence, stored));

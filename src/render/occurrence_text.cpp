@@ -81,6 +81,11 @@ std::string forget_advice(const config::LockConfig& lock) {
   return text;
 }
 
+std::string retry_option(const core::Starts& starts) {
+  if (starts.size() >= core::kMaxStarts) return "--attempts inf";
+  return fmt::format("--attempts {}", starts.size() + 1);
+}
+
 std::string already_done_text(const config::LockConfig& lock, std::string_view details) {
   return fmt::format("already done: {} ran {}; to run it again, {}",
                      occurrence_name(lock.occurrence.id), details, forget_advice(lock));
@@ -97,9 +102,8 @@ std::string exhausted_text(const config::LockConfig& lock, const core::Starts& s
     if (last.state == core::Start::State::running) text += "; check whether its work was completed";
   }
 
-  const std::string attempts =
-      starts.size() < core::kMaxStarts ? std::to_string(starts.size() + 1) : "inf";
-  return fmt::format("{}; to retry, use --attempts {}, or {}", text, attempts, forget_advice(lock));
+  return fmt::format("{}; to retry, use {}, or {}", text, retry_option(starts),
+                     forget_advice(lock));
 }
 
 std::string unfinished_text(std::string_view origin) {

@@ -26,6 +26,8 @@ std::string ending_text(const core::Start& start);
 /// shell, or are placeholders if they cannot be printed. With other servers or another prefix they
 /// would denote another job; the servers are not shown, because a URL may need a password.
 std::string forget_advice(const config::LockConfig& lock);
+/// The option that permits one more attempt after the `starts` that count: "--attempts 2".
+std::string retry_option(const core::Starts& starts);
 /// The message for a skipped run: "already done: occurrence 'ID' ran DETAILS; to run it again...".
 std::string already_done_text(const config::LockConfig& lock, std::string_view details);
 /// The message for an occurrence that has no attempts left, given the starts that count.

@@ -234,6 +234,54 @@ TEST_CASE("forgetting an occurrence requires every server, and completes an earl
   }
 }
 
+TEST_CASE("without a server, --forget names --attempts only if that can retry the occurrence") {
+  Quorum quorum(3);
+  const OnceJob job(quorum.arguments());
+  quorum[2].kill9();
+  const auto refusal = [&job](Args options) {
+    options.insert(options.end(), {"--forget", "--yes"});
+    const ProcessResult result = job.manage(options);
+    CHECK_EXIT(result, exit_with(69));
+    CHECK(contains(result.err, "because --forget must be able to read every server"));
+    return result.err;
+  };
+  // Without an ID, --forget considers the latest occurrence.
+  const auto check_advice = [&refusal](const std::string& option) {
+    for (const std::string& text : {refusal({"--once-for", "x"}), refusal({})}) {
+      CAPTURE(text);
+      if (option.empty()) {
+        CHECK(!contains(text, "--attempts"));
+      } else {
+        CHECK(contains(text, "; to retry occurrence 'x', run the job with " + option + ", "));
+      }
+    }
+  };
+
+  check_advice("");
+  allow_repeats(2);
+  CHECK_EXIT(job.run("x", "exit 3"), exit_with(3));
+  check_advice("--attempts 2");
+  CHECK(!contains(refusal({"--once-for", "y"}), "--attempts"));
+
+  SUBCASE("the occurrence is running, fails again, and succeeds") {
+    Run second = job.hold({"--once-for", "x", "--attempts", "2", "--ttl", "1h"}, 3);
+    check_advice("");
+    job.finish();
+    CHECK_EXIT(second.wait(), exit_with(3));
+    check_advice("--attempts 3");
+    CHECK_EXIT(job.launch({"--once-for", "x", "--attempts", "3"}).run(), exit_with(0));
+    check_advice("");
+  }
+  SUBCASE("an attempt has recorded no result") {
+    quorum.each(0, 2, [](RedisServer& server) { record(server, State::running); });
+    check_advice("--attempts 3");
+  }
+  SUBCASE("no quorum is left") {
+    quorum[1].kill9();
+    check_advice("");
+  }
+}
+
 TEST_CASE("an occurrence is forgotten while a migration has separated its keys") {
   Cluster cluster(2);
   const OnceJob job({"-r", cluster.url()});

@@ -1,0 +1,15 @@
+// What both forms of --forget share.
+#pragma once
+
+#include <string_view>
+
+#include "base/log.h"
+#include "job/job.h"
+
+namespace redlock::admin {
+
+/// Returns the exit status: 0 if every server of `job` could be read. Otherwise logs why, starting
+/// with `outcome`, and how to retry a failed occurrence if the other servers suffice for that.
+int require_servers_to_forget(const job::Job& job, std::string_view outcome, Log& log);
+
+}  // namespace redlock::admin
