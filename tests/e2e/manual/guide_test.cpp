@@ -1,5 +1,6 @@
 // Runs the commands of redlock-run-guide(7) verbatim. convert_crontab_test.cpp,
-// recipes_cron_test.cpp and recipes_monitoring_test.cpp run its crontabs.
+// recipes_cron_test.cpp and recipes_monitoring_test.cpp run its crontabs, and
+// guide_side_effects_test.cpp checks what its procedures leave behind.
 #include <doctest/doctest.h>
 #include <signal.h>
 
@@ -110,7 +111,7 @@ TEST_CASE("guide: a rerun with the job's own line is not repeated, unlike an ext
   sandbox.write("/srv/report", "#!/bin/sh\necho ${REDLOCK_OCCURRENCE:+scheduled} run >> ran\n",
                 0755);
   const std::string zone = "export TZ=" + NightlyZones().first_morning() + "\n";
-  const std::string rerun = zone + guide("Rerun a job", "nightly -c");
+  const std::string rerun = zone + guide("Rerun a job", "*' nightly -c");
   const std::string late_host = zone + "redlock-run --schedule '30 2 * * *' nightly ./report";
   run_procedure(sandbox, rerun);
   run_procedure(sandbox, late_host);
@@ -128,7 +129,7 @@ TEST_CASE("guide: a rerun from zsh splits the crontab's variables as cron does")
   sandbox.install_stub("/srv/report");
   const std::string variables =
       "export SHELL=$(command -v zsh) SITES='a b' TZ=" + NightlyZones().first_morning() + "\n";
-  const std::string line = replace_all(guide("Rerun a job", "nightly -c"), "./report",
+  const std::string line = replace_all(guide("Rerun a job", "*' nightly -c"), "./report",
                                        "for s in $SITES; do ./report $s; done");
   const std::string advice = code_span(kGuidePage, "Rerun a job", "SHELL=") + " ";
 
@@ -153,7 +154,7 @@ TEST_CASE("guide: a job is rerun after a failure, after a success and during a c
   const Sandbox sandbox(kGroupMember);
   sandbox.install_stub("/srv/report");
   const std::string zone = "export TZ=" + NightlyZones().first_night() + "\n";
-  const Launch rerun = sandbox.shell(zone + guide("Rerun a job", "nightly -c"));
+  const Launch rerun = sandbox.shell(zone + guide("Rerun a job", "*' nightly -c"));
   const std::string forget = zone + guide("Rerun a job", "--forget nightly");
   CHECK_EXIT(sandbox.shell(zone + "redlock-run --schedule '30 2 * * *' nightly false").run(),
              exit_with(1));
@@ -319,7 +320,7 @@ TEST_CASE("guide: a hung job is stopped from another host, and restarts only wit
   int status_of_next_run = 0;
   SUBCASE("without a pause") {}
   SUBCASE("with a pause") {
-    run_procedure(sandbox, code_span(kGuidePage, "Stop a hung job", "--pause inf"));
+    run_procedure(sandbox, code_span(kGuidePage, "Stop a hung job", "--pause "));
     status_of_next_run = 75;
   }
   run_procedure(sandbox, guide("Stop a hung job", "--break nightly"));
