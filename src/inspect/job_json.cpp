@@ -14,7 +14,8 @@
 namespace redlock::inspect {
 namespace {
 
-/// Who has used --break or --acknowledge, and when. The members of an empty `origin` are null.
+/// Who has used --break, --pause or --acknowledge, and when. The members of an empty `origin` are
+/// null.
 std::string action_json(WallTime time, const store::Holder& origin) {
   return JsonObject()
       .text("time", utc_time(time))
@@ -84,11 +85,12 @@ std::string time_json(std::optional<WallTime> time) {
 }
 
 std::string gap_json(const job::MissedTimes& gap) {
-  return JsonObject()
-      .json("first", time_json(gap.first))
+  JsonObject object;
+  object.json("first", time_json(gap.first))
       .json("last", time_json(gap.last))
-      .number("count", gap.count)
-      .done();
+      .number("count", gap.count);
+  if (gap.paused_by) object.json("paused_by", action_json(gap.paused_by->since, *gap.paused_by));
+  return object.done();
 }
 
 }  // namespace

@@ -35,6 +35,12 @@ std::string acknowledgment_text(const store::Acknowledgment& acknowledged) {
                      render::note_suffix(*acknowledged.origin));
 }
 
+std::string paused_by_suffix(const job::MissedTimes& gap) {
+  if (!gap.paused_by) return "";
+  return fmt::format("; paused by {}{}", render::user_and_host(*gap.paused_by),
+                     render::note_suffix(*gap.paused_by));
+}
+
 }  // namespace
 
 std::string gap_text(const job::MissedTimes& gap) {
@@ -94,7 +100,7 @@ std::vector<std::string> schedule_lines(const job::Job& job, std::size_t max_gap
 
   std::vector<job::MissedTimes> gaps = job::missed_times(job, job::kDefaultTolerance);
   gaps.resize(std::min(gaps.size(), max_gaps));
-  for (const job::MissedTimes& gap : gaps) lines.push_back(gap_text(gap));
+  for (const job::MissedTimes& gap : gaps) lines.push_back(gap_text(gap) + paused_by_suffix(gap));
   return lines;
 }
 

@@ -209,6 +209,8 @@ struct Job {
   PauseSpread pause_spread = {};
   /// The past pauses and the current one, whose period ends at `now` if it is endless.
   store::PauseLog pause_log = {};
+  /// The last run with --schedule that a pause has refused.
+  std::optional<store::RefusedRun> paused_run = {};
   store::Acknowledgment acknowledged = {};
   /// Whether it depends on the servers that could not be read if the job is paused.
   bool is_pause_unknown = false;

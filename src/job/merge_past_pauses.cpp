@@ -58,10 +58,10 @@ void merge_past_pauses(Job& job, const JobCopies& copies) {
             .value_or(store::PauseLog());
 
   // A server that has missed a --resume marks every run, so this mark needs a visible quorum.
-  const auto refusal =
+  job.paused_run =
       confirmed_mark(job, copies, &store::Marks::paused, /*unread=*/0,
                      [](const auto& mark) { return std::pair(mark.details.due, mark.time); });
-  const WallTime refused = refusal ? refusal->details.due : kEpoch;
+  const WallTime refused = job.paused_run ? job.paused_run->details.due : kEpoch;
   if (!log.periods.empty()) correct_last_period(log, job, refused);
 
   // A run was refused after the last period. That pause has no mark, as when it was set without

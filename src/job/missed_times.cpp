@@ -43,6 +43,17 @@ std::optional<MissedTimes> times_between(const schedule::Timetable& times, WallT
   return gap.count > 0 ? std::optional(gap) : std::nullopt;
 }
 
+/// Who has set the pause that has skipped a time of `gap`, if the mark of a refused run tells.
+std::optional<store::Holder> paused_by(const Job& job, const MissedTimes& gap) {
+  if (!gap.is_paused || !job.paused_run || !job.paused_run->paused_by) return std::nullopt;
+
+  // A pause that has refused only a much later start, as by hand, has not skipped the time.
+  const WallTime due = job.paused_run->details.due;
+  const bool has_skipped = job.paused_run->paused_by->since <= due + kMaxEarly;
+  return has_skipped && due >= gap.first && due <= gap.last ? job.paused_run->paused_by
+                                                            : std::nullopt;
+}
+
 /// Whether `run` is known not to be for the scheduled time of its start: it has no such ID, or it
 /// makes up for an earlier time.
 bool is_other_work(const Run& run, const schedule::Timetable& times) {
@@ -86,7 +97,7 @@ std::vector<MissedTimes> missed_times(const Job& job, Duration tolerance) {
       const WallTime limit = is_paused ? job.now : last_missed;
       const auto gap = times_between(*times, std::max(after, gap_start(job, run, *times)),
                                      std::min(until, limit), is_paused);
-      if (gap) gaps.push_back(*gap);
+      if (gap) gaps.emplace_back(*gap).paused_by = paused_by(job, *gap);
       until = std::min(until, after);
     };
 

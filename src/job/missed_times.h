@@ -23,6 +23,8 @@ struct MissedTimes {
   WallTime next = {};
   /// Whether these times were skipped because of a pause.
   bool is_paused = false;
+  /// Who has set the last pause that has refused a run for one of these times; nullopt if unknown.
+  std::optional<store::Holder> paused_by = {};
 };
 
 /// The scheduled times without a run since the oldest listed run, latest first. Omits times during

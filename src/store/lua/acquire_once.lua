@@ -47,12 +47,29 @@ local function is_finished(starts)
   return LIMIT ~= '0' and count >= tonumber(LIMIT)
 end
 
--- A refused run records no start, so this stores its schedule in a mark: 'paused' if a pause has
+-- Returns the value of the mark 'paused', with the ORIGIN of `pause`. The first pause that refuses
+-- a scheduled time has skipped it, so this returns nil if `record` already names one for that time.
+local function paused_mark(record, pause)
+  local value = SCHEDULE .. ';by='
+  if type(record) == 'string' and record:find(' ' .. value, 1, true) then return end
+
+  -- Encodes what would end the detail, or look like the details of a start.
+  local origin = pause:match('^paused by%s([^\n]*)'):gsub(':0+(%d+)$', ':%1')
+  origin = origin:gsub('[%c%%; ]', function(byte) return ('%%%02X'):format(byte:byte()) end)
+  return value .. origin
+end
+
+-- A refused run records no start, so this stores its schedule in a mark: 'paused' if `pause` has
 -- refused it, otherwise 'schedule', unless a start of this occurrence has that schedule.
-local function mark_refusal(starts, paused)
-  if not paused and starts:find(SCHEDULE, 1, true) then return end
-  local name = paused and 'paused' or 'schedule'
-  local text = with_mark(redis.pcall('GET', RECORD_KEY), name, TOKEN:match('%d+$'), SCHEDULE)
+local function mark_refusal(starts, pause)
+  if not pause and starts:find(SCHEDULE, 1, true) then return end
+
+  local record, name, value = redis.pcall('GET', RECORD_KEY), 'schedule', SCHEDULE
+  if pause then
+    name = 'paused'
+    value = paused_mark(record, pause)
+  end
+  local text = value and with_mark(record, name, TOKEN:match('%d+$'), value)
   if text then write_record(text) end
 end
 
@@ -91,7 +108,9 @@ if reply[1] == OK and START ~= '' then
   if is_error(evicted) then return evicted end
 else
   remove_expiry(stored.archive)
-  if SCHEDULE ~= '' and reply[1] ~= OK then mark_refusal(stored.starts, reply.paused) end
+  if SCHEDULE ~= '' and reply[1] ~= OK then
+    mark_refusal(stored.starts, reply.paused and reply[3])
+  end
 end
 
 if reply[1] ~= OK and USES_HISTORY then previous = previous_run('', read_history('')) end

@@ -1,4 +1,5 @@
-// One host reports that a pause has skipped a job that runs weekly or less often.
+// Who learns that a pause has skipped a scheduled time: one host reports it for a job that runs
+// weekly or less often, and the history of every job names the pause.
 #include <doctest/doctest.h>
 
 #include <string>
@@ -96,6 +97,65 @@ TEST_CASE("after a pause that outlasts --max-delay, the polls do not report the 
 
   fleet.time.advance_to(31 * kDay + 3 * kHour);
   CHECK_FALSE(reports_pause(fleet, kMonthly, {"--max-delay", "1h"}));
+}
+
+TEST_CASE("the morning after, the history names the user and note of the pause") {
+  Fleet fleet = single_or_degraded();
+  const std::string note = "disk [schedule=x;due=1] 100%; é";
+  const Args line{"--schedule", kDaily, "job", "true"};
+  fleet.cron("job");
+  fleet.time.advance_to(20 * kHour);
+  // With a pattern, the pause has its longer stored form.
+  fleet.run_silently({"--pause", "10h", "--note", note, fleet.quorum.size() == 1 ? "job" : "*"},
+                     kBob);
+  fleet.time.advance_to(kDay + 1);
+  fleet.run_silently(line, kAlice, 75);
+
+  // A later pause also refuses a start for that time, but has not skipped it.
+  fleet.time.advance_to(kDay + 8 * kHour);
+  fleet.run_silently({"--pause", "10m", "--note", "release", "job"});
+  fleet.run_silently(line, kAlice, 75);
+
+  fleet.time.advance_to(kDay + 9 * kHour);
+  const std::string text =
+      "skipped by a pause: 2030-01-08 02:30:00; paused by bob on db1; note: " + note + "\n";
+  for (const char* const action : {"--history", "--status"})
+    CHECK(contains(fleet.time.run({action, "job"}).out, text));
+  const Json by = fleet.time.history("job").at("skipped_by_pause").at(0).at("paused_by");
+  CHECK(by.at("user") == "bob");
+  CHECK(by.at("host") == "db1");
+  CHECK(by.at("note") == note);
+  CHECK(by.at("time").get<std::string>().starts_with("2030-01-07T22:30:"));
+
+  fleet.time.advance_to(2 * kDay + 1);
+  fleet.cron("job");
+  CHECK(contains(fleet.time.run({"--history", "job"}).out, text));
+}
+
+TEST_CASE("the history does not name a pause for a time that another one has skipped") {
+  Fleet fleet = single_or_degraded();
+  const Args line{"--schedule", kDaily, "job", "true"};
+  const auto names = [&fleet] {
+    Lines users;
+    for (const Json& range : fleet.time.history("job").value("skipped_by_pause", Json::array()))
+      users.push_back(range.value("/paused_by/user"_json_pointer, "unknown"));
+    return users;
+  };
+  fleet.cron("job");
+
+  // No host starts the job during the first pause.
+  fleet.time.advance_to(kDay - kHour);
+  fleet.run_silently({"--pause", "2h", "job"}, kBob);
+  fleet.time.advance_to(kDay + 8 * kHour);
+  fleet.run_silently({"--pause", "10m", "job"});
+  fleet.run_silently(line, kAlice, 75);
+  CHECK(names() == Lines{"unknown"});
+
+  fleet.time.advance_to(2 * kDay - kHour);
+  fleet.run_silently({"--pause", "2h", "job"});
+  fleet.time.advance_to(2 * kDay + 1);
+  fleet.run_silently(line, kBob, 75);
+  CHECK(names() == Lines{"alice", "unknown"});
 }
 
 }  // namespace

@@ -39,8 +39,9 @@ TEST_CASE("--resume and --history list a time that a pause has skipped") {
       fleet.run_silently({"--pause", "10m", operand});
       fleet.run_silently({"--resume", operand});
       CHECK(fleet.time.monitor() == exit_with(0));
+      const std::string by = has_expired ? "" : "; paused by alice on web1";
       CHECK(fleet.run({"--history", "monthly"})
-                .out.ends_with("\nskipped by a pause: 2030-02-07 02:30:00\n"));
+                .out.ends_with("\nskipped by a pause: 2030-02-07 02:30:00" + by + "\n"));
       CHECK(fleet.ranges("monthly", "skipped_by_pause") == Lines{"2030-02-07T02:30:00Z x1"});
       CHECK(fleet.ranges("monthly", "missed").empty());
       CHECK(fleet.ranges("yearly", "skipped_by_pause").empty());
@@ -108,8 +109,8 @@ TEST_CASE("a missed time stays in the history after any pause") {
     fleet.time.advance_to(3 * kDay + 1);
     fleet.cron("job");
     CHECK(fleet.run({"--history", "job"})
-              .out.ends_with(
-                  "\nskipped by a pause: 2030-01-09 02:30:00\nmissed 2030-01-08 02:30:00\n"));
+              .out.ends_with("\nskipped by a pause: 2030-01-09 02:30:00; paused by alice on web1\n"
+                             "missed 2030-01-08 02:30:00\n"));
   }
 }
 

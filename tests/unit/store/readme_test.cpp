@@ -161,6 +161,7 @@ void check_marks(const Marks& marks) {
   CHECK(marks.pauses->periods[0].end == from_unix(1798360673));
   CHECK(marks.paused.value().time == from_unix(1798331873));
   CHECK(marks.paused.value().details.schedule == "30 1 * * *");
+  CHECK(marks.paused.value().paused_by.value().note == "upgrade");
   CHECK(marks.acknowledged == Acknowledgment{.failures = from_unix(1798331871),
                                              .misses = from_unix(1798331872),
                                              .origin = Holder{.host = "web-03",
