@@ -114,6 +114,8 @@ struct PastRun {
   bool unfinished = false;
   /// The host, process ID and time from the run's token; empty if they are unknown.
   std::string origin = {};
+  /// The run has ended, but some of its processes could not be killed.
+  bool has_survivors = false;
 };
 
 /// What occupies the lock on one server: a run, a pause, another program, or a reservation, which

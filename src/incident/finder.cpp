@@ -76,6 +76,8 @@ void IncidentFinder::on_input(const core::RunInput& input) {
   if (reply == nullptr) return;
   if (!occurrence_.details.schedule.empty()) clocks_.on_reply(*reply, os::wall_now());
   if (!reply->outcome.diagnostics.evicted.empty()) evicted_ = reply->outcome.diagnostics.evicted;
+  if (const auto& run = reply->outcome.previous_run; run && run->has_survivors)
+    run_with_survivors_ = run;
 }
 
 void IncidentFinder::on_effect(const core::RunEffect& effect) {
@@ -140,8 +142,12 @@ std::optional<Incident> IncidentFinder::blocked(const core::Verdict& verdict, Ti
   // Store the holder's token only for a run: another program's value may be long or a secret.
   const bool is_run = holder.is_running || holder.is_retained;
   const std::string token = is_run ? store::without_note(holder.token) : "";
+  const bool has_survivors = holder.is_running && !holder.is_broken && run_with_survivors_ &&
+                             holder.id.starts_with(run_with_survivors_->id);
+
   Incident incident{{Kind::held, kSkipCause, occurrence_.id, token},
-                    report::blocked_text(config_.lock, lease_, now)};
+                    has_survivors ? report::survivors_text(occurrence_, *run_with_survivors_)
+                                  : report::blocked_text(config_, lease_, now)};
   if (is_run) incident.holder = holder.id;
   return incident;
 }

@@ -55,6 +55,8 @@ class IncidentFinder {
   ClockCheck clocks_;
   /// The line of an occurrence that a server has deleted to make room for this run's start.
   std::string evicted_;
+  /// The latest run in a server's history, if it has left survivors. Its keeper may have the lock.
+  std::optional<core::PastRun> run_with_survivors_;
   bool granted_ = false;
   bool has_lost_key_ = false;
   /// The run has requested the lock before the end of --max-delay.

@@ -27,9 +27,10 @@ Row cells_of(const job::Run& run) {
           render::printable_occurrence(run.occurrence), result_text(run)};
 }
 
-Row cells_of(const store::Notice& notice) {
+Row cells_of(const job::Job& job, const store::Notice& notice) {
   return {local_time(notice.time), printable(notice.host), "-",
-          render::printable_occurrence(notice.subject), "skipped: " + skip_reason_text(notice)};
+          render::printable_occurrence(notice.subject),
+          "skipped: " + skip_reason_text(job, notice)};
 }
 
 }  // namespace
@@ -40,10 +41,10 @@ std::string runs_text(const job::Job& job) {
   auto skipped = history.skipped.begin();
   for (const job::Run& run : history.runs) {
     for (; skipped != history.skipped.end() && skipped->time >= run.started; ++skipped)
-      table.add(cells_of(*skipped));
+      table.add(cells_of(job, *skipped));
     table.add(cells_of(run));
   }
-  for (; skipped != history.skipped.end(); ++skipped) table.add(cells_of(*skipped));
+  for (; skipped != history.skipped.end(); ++skipped) table.add(cells_of(job, *skipped));
   std::string text = table.take_text();
 
   if (job.unlisted_run) text += last_run_text(job) + '\n';

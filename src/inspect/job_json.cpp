@@ -70,13 +70,13 @@ std::string stored_pause_json(const job::StoredPause& pause) {
       .done();
 }
 
-std::string notice_json(const store::Notice& notice) {
+std::string notice_json(const job::Job& job, const store::Notice& notice) {
   return JsonObject()
       .text("time", utc_time(notice.time))
       .text("host", notice.host)
       .text("occurrence", notice.subject)
       .text("reason", store::name_of(notice.kind))
-      .text("message", skip_reason_text(notice))
+      .text("message", skip_reason_text(job, notice))
       .done();
 }
 
@@ -211,7 +211,9 @@ std::string history_json(const config::Config& config, const job::Job& job, bool
   JsonObject object = job_json(job.name, job.key);
   object.json("last_success", time_json(job.last_success()));
   object.json("runs", json_array(history.runs, run_json));
-  if (!history.skipped.empty()) object.json("skipped", json_array(history.skipped, notice_json));
+  if (!history.skipped.empty())
+    object.json("skipped",
+                json_array(history.skipped, std::bind_front(notice_json, std::cref(job))));
   if (job.record_problem) object.text("occurrence_problem", job.record_problem->text());
 
   const Duration tolerance = config.inspect.overdue.value_or(job::kDefaultTolerance);

@@ -100,6 +100,12 @@ std::string run_text(const job::Run& run) {
   return fmt::format("{}{}{}: {}", local_time(run.started), where, took, result_text(run));
 }
 
+/// Whether the holder in `notice` had already exited, and had left the lock to its survivors.
+bool had_survivors(const job::Job& job, const store::Notice& notice) {
+  const job::Run* const run = job.history.find(notice.detail);
+  return run != nullptr && run->state == store::RunState::survivors && run->ended() <= notice.time;
+}
+
 }  // namespace
 
 std::string status_text(const job::Job& job) {
@@ -208,7 +214,7 @@ std::string running_text(const job::Job& job) {
   return fmt::format("running on {} for {}", run->origin.host, format_duration(run->age));
 }
 
-std::string skip_reason_text(const store::Notice& notice) {
+std::string skip_reason_text(const job::Job& job, const store::Notice& notice) {
   const std::optional<store::Holder> run = store::parse_holder(notice.detail);
   const std::string host = run ? run->host : "an unknown host";
 
@@ -216,6 +222,8 @@ std::string skip_reason_text(const store::Notice& notice) {
     case store::Notice::Kind::held:
       if (store::parse_break(notice.detail)) return "lock held by --break";
       if (!run) return "lock held by another client";
+      if (had_survivors(job, notice))
+        return fmt::format("lock held for processes on {} that could not be killed", host);
       return fmt::format("lock {} by {} (pid {}) since {}", run->finished ? "retained" : "held",
                          host, run->pid, local_time(run->since));
     case store::Notice::Kind::other_schedule:

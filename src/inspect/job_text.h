@@ -31,7 +31,7 @@ std::string last_failure_text(const job::Job& job);
 std::string running_text(const job::Job& job);
 
 /// Why the occurrence of `notice` was skipped.
-std::string skip_reason_text(const store::Notice& notice);
+std::string skip_reason_text(const job::Job& job, const store::Notice& notice);
 
 /// Returns a text like `occurrence 'v2': done; attempt 1 started on web-07 at ... and succeeded`.
 std::string occurrence_text(const job::OccurrenceStatus& occurrence);

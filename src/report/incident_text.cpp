@@ -28,19 +28,38 @@ std::string skipped_text(const config::OccurrenceConfig& occurrence, const std::
   return fmt::format("{} was skipped: {}", render::occurrence_name(occurrence.id), reason);
 }
 
+/// The options that would let a run get a held lock. None of them is already on its line.
+std::string remedy_for_held_lock(const config::Config& config, const core::Lease& lease) {
+  const char* const limit = config.tree.max_run.is_infinite() ? "--max-run" : "a shorter --max-run";
+  const std::string free_sooner =
+      lease.last_held()->holder.is_retained ? "a shorter cooldown" : limit;
+  if (lease.is_late()) return "a longer --max-delay or " + free_sooner;
+  if (config.lock.wait == Duration()) return "-w or " + free_sooner;
+
+  // A wait never lasts beyond the next scheduled time.
+  const bool can_wait_longer = config.lock.limits.lock.source() == core::WaitLimit::Source::wait;
+  return (can_wait_longer ? "a longer -w or " : "") + free_sooner;
+}
+
 }  // namespace
 
-std::string blocked_text(const config::LockConfig& lock, const core::Lease& lease, TimePoint now) {
-  const bool is_retained = lease.last_held()->holder.is_retained;
-  const char* const cause = is_retained ? "the lock is retained after an earlier start"
-                                        : "the lock is taken by other work";
-  const char* const wait_longer = lease.is_late() ? "a longer --max-delay" : "-w";
-  const char* const free_sooner = is_retained ? "a shorter cooldown" : "--max-run";
+std::string blocked_text(const config::Config& config, const core::Lease& lease, TimePoint now) {
+  const char* const cause = lease.last_held()->holder.is_retained
+                                ? "the lock is retained after an earlier start"
+                                : "the lock is taken by other work";
+  const std::string reason = fmt::format("{} (use {}; --history lists further skips): {}", cause,
+                                         remedy_for_held_lock(config, lease),
+                                         render::holder_text(lease, config.lock.slot_keys, now));
+  return skipped_text(config.lock.occurrence, reason);
+}
 
-  const std::string reason =
-      fmt::format("{} (use {} or {}; --history lists further skips): {}", cause, wait_longer,
-                  free_sooner, render::holder_text(lease, lock.slot_keys, now));
-  return skipped_text(lock.occurrence, reason);
+std::string survivors_text(const config::OccurrenceConfig& occurrence, const core::PastRun& run) {
+  const std::string reason = fmt::format(
+      "processes of the run that started {} have survived SIGKILL, and still have the lock; on "
+      "that host, kill them as root, or repair the mount on which they hang; the log or mail of "
+      "that run lists them",
+      render::origin_text(run.origin));
+  return skipped_text(occurrence, reason);
 }
 
 std::string paused_text(const config::LockConfig& lock, const core::Lease& lease, TimePoint now) {

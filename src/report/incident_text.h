@@ -14,7 +14,9 @@
 namespace redlock::report {
 
 /// The occurrence was skipped because the lock was held. `lease` must have seen the holder.
-std::string blocked_text(const config::LockConfig& lock, const core::Lease& lease, TimePoint now);
+std::string blocked_text(const config::Config& config, const core::Lease& lease, TimePoint now);
+/// The same if the lock is held for the survivors of `run`, which has exited.
+std::string survivors_text(const config::OccurrenceConfig& occurrence, const core::PastRun& run);
 /// COMMAND was not started because of the pause that `lease` has seen.
 std::string paused_text(const config::LockConfig& lock, const core::Lease& lease, TimePoint now);
 /// The scheduled occurrence was not started because of that pause. A poll may still start it.

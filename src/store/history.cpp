@@ -157,7 +157,8 @@ std::optional<core::PastRun> parse_previous_run(std::string_view text) {
   return core::PastRun{.id = run->id,
                        .age = run->start_age(),
                        .unfinished = run->state == RunState::running,
-                       .origin = format_origin(run->origin)};
+                       .origin = format_origin(run->origin),
+                       .has_survivors = run->state == RunState::survivors};
 }
 
 redis::Command history_command(const LockKey& key, HistoryKey which) {

@@ -134,7 +134,8 @@ void check_output(const Job& job) {
   text += inspect::last_run_text(job) + inspect::last_failure_text(job);
   text += inspect::running_text(job);
   if (job.occurrence) text += inspect::occurrence_text(*job.occurrence);
-  for (const store::Notice& notice : job.history.skipped) text += inspect::skip_reason_text(notice);
+  for (const store::Notice& notice : job.history.skipped)
+    text += inspect::skip_reason_text(job, notice);
   for (const std::string& line : inspect::schedule_lines(job, 3)) text += line;
   RR_ASSERT(is_printable(text));
 }

@@ -110,6 +110,20 @@ TEST_CASE("a fleet sends no mail while it is healthy, and one for a hung or dead
   });
 }
 
+TEST_CASE("the mail for a held lock advises no option that the line already has") {
+  const std::pair<Args, const char*> rows[] = {
+      {{}, "(use -w or --max-run; "},
+      {{"--max-run", "1h"}, "(use -w or a shorter --max-run; "},
+      {{"-w", "0.1"}, "(use a longer -w or --max-run; "}};
+  for (const auto& [options, remedy] : rows) {
+    RedisServer server;
+    const OnceJob job(server);
+    const Run hung = job.hold(kNoRenewal);
+    const std::string mail = job.launch(cron("v1", options)).run().err;
+    CHECK_MESSAGE(contains(mail, remedy), mail);
+  }
+}
+
 TEST_CASE("a hung holder is reported once with a server down, and again after twelve hours") {
   Quorum quorum(3);
   const OnceJob job(quorum.arguments());

@@ -112,6 +112,25 @@ TEST_CASE("the result is stored at once, and a retry waits for the survivor") {
   CHECK(!exists(file));
 }
 
+TEST_CASE("the mail and the history of a time that the keeper blocks name the survivors") {
+  SKIP_UNLESS(is_privileged());
+  RootJob job;
+  job.reach_limit(job.launch({"--once-for", "v1"}));
+
+  const ProcessResult skipped =
+      redlock(job.server, {"-q", "--max-run", "1h", "--schedule", "@yearly", "job", "true"}).run();
+  CHECK_REFUSED(skipped);
+  REQUIRE_MESSAGE(lines_of(skipped.err).size() == 1, skipped.err);
+  CHECK(contains(skipped.err, phrase::kWasSkipped + ": processes of the run that started on "));
+  CHECK(contains(skipped.err, "have survived SIGKILL"));
+  CHECK_FALSE(contains(skipped.err, "pid"));
+  CHECK_FALSE(contains(skipped.err, "--max-run"));
+
+  const std::string history = job.print("--history");
+  CHECK_MESSAGE(contains(history, "skipped: lock held for processes on "), history);
+  CHECK_FALSE(contains(history, "pid"));
+}
+
 TEST_CASE("the keeper has its own name and session, and no descriptor of the caller") {
   SKIP_UNLESS(is_privileged());
   RootJob job;
