@@ -87,18 +87,10 @@ void IncidentFinder::on_effect(const core::RunEffect& effect) {
   }
 
   if (std::holds_alternative<core::Granted>(effect)) granted_ = true;
-  if (const auto* lost = std::get_if<core::Lost>(&effect))
-    has_lost_key_ = lost->why != core::Loss::expired;
-  if (const auto* released = std::get_if<core::Released>(&effect))
-    has_lost_key_ = has_lost_key_ || released->loss.has_value();
 }
 
 Incidents IncidentFinder::find(const core::Verdict& verdict, TimePoint now) const {
   Incidents found{.run = lease_.config().id};
-  // A nested run does not look for a --break, because it has no entry in the history.
-  if (has_lost_key_ && !config_.lock.outer_lease)
-    found.servers_after_loss = responsive_servers(now);
-
   std::vector<std::optional<Incident>> incidents{paused(verdict, now)};
   if (occurrence_.exists()) {
     // Report only the most specific of the three incidents that can explain one skipped start.

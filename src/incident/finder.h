@@ -58,7 +58,6 @@ class IncidentFinder {
   /// The latest run in a server's history, if it has left survivors. Its keeper may have the lock.
   std::optional<core::PastRun> run_with_survivors_;
   bool granted_ = false;
-  bool has_lost_key_ = false;
   /// The run has requested the lock before the end of --max-delay.
   bool began_in_time_ = false;
 };

@@ -34,8 +34,6 @@ struct Incidents {
   std::string run = {};
   /// The indexes of the servers that vote on who reports: those that have just replied.
   std::vector<std::size_t> servers = {};
-  /// The servers to ask whether --break was used. Empty unless the run has lost its key.
-  std::vector<std::size_t> servers_after_loss = {};
 };
 
 /// Whether a repeated start of `occurrence` has to be reported. A single one may be a manual run or

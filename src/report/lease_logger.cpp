@@ -9,8 +9,10 @@
 
 #include "base/duration.h"
 #include "os/clock.h"
+#include "render/holder_text.h"
 #include "render/occurrence_text.h"
 #include "report/command_text.h"
+#include "store/token.h"
 
 namespace redlock::report {
 namespace {
@@ -33,6 +35,20 @@ std::string lost_key_text(core::Loss why, const LockKey& key) {
       "either --break was used, or the key '{}' was deleted or evicted, or the server restarted "
       "without it",
       key.get());
+}
+
+/// Who has used --break, if a server has replied that this has taken the key of `lease`.
+std::optional<store::Holder> broken_by(const core::Lease& lease) {
+  for (std::size_t i = 0; i < lease.config().servers; ++i) {
+    const core::ServerReport& report = lease.report(ServerIndex(i));
+    const std::optional<store::Break> broken = store::parse_break(report.holder.token);
+    if (broken && core::lacks_our_key(report.reply_code)) return broken->origin;
+  }
+  return std::nullopt;
+}
+
+std::string broken_lock_text(const store::Holder& by) {
+  return "the lock was " + render::break_text(by.user + "@" + by.host);
 }
 
 }  // namespace
@@ -109,8 +125,9 @@ void LeaseLogger::on(const core::Released& released, TimePoint now) {
   if (released.free && granted_at_) log_server_warnings(now, true);
 
   if (released.loss) {
+    const std::optional<store::Holder> by = broken_by(run_.lease());
     log_.error(fmt::format("the lock was lost before COMMAND ended: {}{}",
-                           lost_key_text(*released.loss, key_),
+                           by ? broken_lock_text(*by) : lost_key_text(*released.loss, key_),
                            retention_ > Duration() ? "; the lock is not retained" : ""));
   } else if (released.found_key_missing) {
     log_.warning(fmt::format(
@@ -176,10 +193,8 @@ bool LeaseLogger::holds_lease() const {
 }
 
 std::string LeaseLogger::loss_text(core::Loss why, const std::string& reasons) const {
-  for (std::size_t i = 0; i < servers_.size(); ++i) {
-    if (why == core::Loss::foreign && run_.lease().report(ServerIndex(i)).holder.is_broken)
-      return "--break has taken the lock";
-  }
+  const std::optional<store::Holder> by = broken_by(run_.lease());
+  if (by && why == core::Loss::foreign) return broken_lock_text(*by);
 
   if (why != core::Loss::expired)
     return lost_key_text(why, key_) + (reasons.empty() ? "" : " (" + reasons + ")");

@@ -1,4 +1,4 @@
-// The client with which a run reads and stores incidents after it has released the lock.
+// The client with which a run stores its incidents after it has released the lock.
 #pragma once
 
 #include <algorithm>
@@ -11,7 +11,7 @@
 namespace redlock::run {
 
 /// Connects only to the servers with these `indexes`; `context` must outlive it. The timeout is
-/// short, because signals are blocked, and a failure costs only a duplicate report or a detail.
+/// short, because signals are blocked, and a failure costs only a duplicate report.
 class IncidentClient {
  public:
   IncidentClient(const config::Config& config, const ProcessContext& context,

@@ -57,7 +57,7 @@ class Runtime {
   core::Verdict run();
   /// The data for the result file and the metrics file; nullopt if neither is configured.
   std::optional<report::RunRecord> record() const;
-  /// What report_once() and report_break() have to report. Call it after run().
+  /// What report_once() has to report. Call it after run().
   incident::Incidents incidents() const;
 
  private:

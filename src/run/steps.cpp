@@ -16,7 +16,6 @@
 #include "render/process_errors.h"
 #include "report/report_files.h"
 #include "run/preflight.h"
-#include "run/report_break.h"
 #include "run/report_once.h"
 #include "run/run_result.h"
 #include "run/runtime.h"
@@ -104,7 +103,6 @@ config::ProcessExit run_job(const config::Config& config, const os::InheritedSig
     if (!result) result = run_under_outer_lease(config, context, log);
     if (!result) result = run_under_lock(config, context, log);
 
-    report_break(config, context, result->incidents, log);
     report_once(config, context, result->incidents, log);
   } catch (const std::exception& error) {
     const int code = render::log_exception(error, log);

@@ -165,10 +165,6 @@ redis::Command history_command(const LockKey& key, HistoryKey which) {
   return redis::eval_command(scripts::kReadHistory, {history_key(key, which)});
 }
 
-std::vector<redis::Command> history_commands(const LockKey& key) {
-  return for_each_history(scripts::kReadHistory, key);
-}
-
 std::optional<History> parse_history(const redis::Reply& reply) {
   const auto& parts = reply.elements;
   if (reply.kind != redis::Reply::Kind::array || parts.size() != 2) return std::nullopt;

@@ -105,8 +105,6 @@ std::optional<core::PastRun> parse_previous_run(std::string_view text);
 
 /// The command that reads the history of the lock `key`, which has no slot suffix.
 redis::Command history_command(const LockKey& key, HistoryKey which);
-/// The history_command() for each history key.
-std::vector<redis::Command> history_commands(const LockKey& key);
 /// Parses the reply to history_command(): an empty history if none is stored, and nullopt for an
 /// error, an unexpected reply or a malformed line, which may have been a run. If the key's TTL was
 /// removed or extended, the ages depend on the clocks of this host and of the latest run's.

@@ -1,5 +1,6 @@
 -- Replaces the holder of a lock for --break, and keeps the time at which the key expires. Returns
--- an error, {OK}, {NOT_FOUND}, or {HELD} if the key has another value.
+-- an error, {OK}, {HELD} if the key has another holder, or {NOT_FOUND} if it has none to replace:
+-- it is missing, or another --break has just taken it from the same run.
 --#include lib/common.lua
 
 local LOCK_KEY = KEYS[1]
@@ -11,7 +12,11 @@ local MAX_TTL_MS = 2592000000
 
 local holder = redis.pcall('GET', LOCK_KEY)
 if is_error(holder) and not is_wrong_type(holder) then return holder end
-if holder ~= HOLDER then return {holder and HELD or NOT_FOUND} end
+if holder ~= HOLDER then
+  local prefix = TOKEN:match('^break %x+@')
+  local is_broken = type(holder) == 'string' and holder:sub(1, #prefix) == prefix
+  return {holder and not is_broken and HELD or NOT_FOUND}
+end
 
 -- Reads the TTL here, because the holder can renew it until now. KEEPTTL would require Redis 6.
 local ttl = redis.call('PTTL', LOCK_KEY)

@@ -46,8 +46,9 @@ void check_standby_follows(const Args& servers, Args options = {}) {
   CHECK_EXIT(result, exit_with(0));
   CHECK(result.out.ends_with("job: lock broken\n"));
   CHECK_EXIT(leader.wait(), exit_with(122));
-  CHECK_MESSAGE(contains(leader.err(), phrase::kLeaseLost + ": --break has taken the lock; "),
-                leader.err());
+  CHECK_MESSAGE(
+      contains(leader.err(), phrase::kLeaseLost + ": the lock was " + phrase::kRemovedWithBreak),
+      leader.err());
   CHECK_EXIT(standby.wait(), exit_with(0));
   CHECK_SAFETY(!job.has_overlapped());
 }

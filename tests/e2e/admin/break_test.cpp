@@ -12,6 +12,7 @@
 #include "e2e/once_job.h"
 #include "e2e/repeated_break.h"
 #include "os/identity.h"
+#include "support/processes/terminal.h"
 #include "support/program/lock_run.h"
 #include "support/program/phrases.h"
 #include "support/servers/gateway.h"
@@ -91,9 +92,8 @@ TEST_CASE("the holder and the history name who has used --break") {
       CHECK_EXIT(redlock(quorum, {"--slots", slots}).args(kBreak).run(), exit_with(0));
       const ProcessResult result = holder.wait();
       CHECK_EXIT(result, exit_with(122));
-      CHECK_MESSAGE(
-          result.err.ends_with(": the lock was " + phrase::kRemovedWithBreak + " by " + by + "\n"),
-          result.err);
+      CHECK(result.err == "redlock-run: job: " + phrase::kLeaseLost + ": the lock was " +
+                              phrase::kRemovedWithBreak + " by " + by + "; stopping COMMAND\n");
       CHECK(contains(redlock(quorum, {"--history", "job"}).run().out,
                      "stopped: lock " + phrase::kRemovedWithBreak + " by " + by + "\n"));
       const auto run = nlohmann::json::parse(
@@ -102,6 +102,36 @@ TEST_CASE("the holder and the history name who has used --break") {
       CHECK(run["host"] == os::host_name());
       CHECK(run["broken_by"] == by);
     }
+  }
+}
+
+TEST_CASE("a script that runs --break on two hosts at once succeeds on both") {
+  for (const std::size_t servers : {1U, 3U}) {
+    CAPTURE(servers);
+    Quorum quorum(servers);
+    const OnceJob job(quorum.arguments());
+    Run holder = job.hold(kNoRenewal);
+    REQUIRE(wait_until([&] { return quorum.count(kJobKey) == servers; }));
+    const auto on_host = [&quorum](const char* host, const Args& options) {
+      return redlock(quorum, options).env("LD_PRELOAD", RR_HOST_NAME).env("RR_HOST_NAME", host);
+    };
+
+    // The prompt holds one of them between its read of the holder and its change.
+    const Terminal terminal;
+    Run slow = on_host("web1", {"--break", "job"}).on_terminal(terminal.path()).start();
+    std::string shown;
+    REQUIRE(wait_until([&] { return contains(shown += terminal.shown(), "Break the lock?"); }));
+    Run fast = start_break(on_host("web2", kBreak));
+    terminal.type("y\n");
+    REQUIRE(wait_until([&] {
+      return contains(shown += terminal.shown(), "for the job to stop") || slow.ended();
+    }));
+
+    job.finish();
+    CHECK_EXIT(fast.wait(), exit_with(0));
+    CHECK_EXIT(slow.wait(), exit_with(0));
+    CHECK(lines_of(holder.wait().err).size() == 1);
+    CHECK(quorum.count(kJobKey) == 0);
   }
 }
 
@@ -116,6 +146,7 @@ TEST_CASE("a run that ends first reports a --break, but does not take a deleted 
   CHECK_EXIT(broken, exit_with(3));
   CHECK_MESSAGE(contains(broken.err, "the lock was " + phrase::kRemovedWithBreak + " by "),
                 broken.err);
+  CHECK(lines_of(broken.err).size() == 1);
   CHECK(contains(
       redlock(server, {"--history", "job"}).run().out,
       phrase::kExitStatus + "3, after the lock was " + phrase::kRemovedWithBreak + " by "));
