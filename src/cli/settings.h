@@ -46,7 +46,7 @@ struct Settings : config::Config {
   OptionValue password_command;
   OptionValue sentinel_password_file;
   std::string tls_source;  ///< an option on the command line that requires a TLS server
-  std::vector<OptionValue> tls_paths;
+  OptionValue tls_key;
 };
 
 /// Completes `settings.servers`, or calls fail(). Requires `settings.lock.key`. Reads the password
