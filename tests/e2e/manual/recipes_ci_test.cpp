@@ -185,6 +185,40 @@ TEST_CASE("CI: a step ends at its first line that fails") {
   CHECK(runner.sandbox.ran() == "");
 }
 
+TEST_CASE("CI: a condition with a pipeline has the same result as in the runner's own shell") {
+  SKIP_UNLESS(is_privileged());
+  const CiRunner runner(kGroupMember);
+  const Sandbox& sandbox = runner.sandbox;
+  const std::string line = "if yes | grep -q y; then echo found; else echo missing; fi";
+  const auto output_of = [&](const Launch& step, const std::string& file) {
+    sandbox.write(file, replace_all(sandbox.read(file), "./deploy.sh production", line));
+    return step.run().out;
+  };
+
+  CHECK(output_of(runner.github_step(), "/srv/step.sh") ==
+        sandbox.launch({"bash", "-ec", line}).run().out);
+  allow_repeats(1);
+  CHECK(output_of(runner.gitlab_job("deploy"), "/srv/job-deploy") ==
+        sandbox.launch({"bash", "-eo", "pipefail", "-c", line}).run().out);
+}
+
+TEST_CASE("GitLab: a variable that is not exported fails the step, unless it may be unset") {
+  SKIP_UNLESS(is_privileged());
+  const CiRunner runner(kGroupMember);
+  const auto deploy_with = [&runner](const std::string& argument) {
+    const Launch job = runner.gitlab_job("deploy");
+    const std::string script = "target=production\n" + runner.sandbox.read("/srv/job-deploy");
+    runner.sandbox.write("/srv/job-deploy",
+                         replace_all(script, "./deploy.sh production", "./deploy.sh " + argument));
+    return job.run();
+  };
+  runner.set_deployment("");
+
+  CHECK_EXIT(deploy_with("$target"), exit_with(1));
+  CHECK(runner.sandbox.ran() == "");
+  CHECK_EXIT(deploy_with(code_span(kRecipesPage, "GitLab CI/CD", "CI_COMMIT_TAG")), exit_with(0));
+}
+
 TEST_CASE("CI: a deployment can call the recipes for scripts and migrations") {
   SKIP_UNLESS(is_privileged());
   for (const bool github : {true, false}) {

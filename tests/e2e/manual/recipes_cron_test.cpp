@@ -2,6 +2,7 @@
 // on the host or the date.
 #include <doctest/doctest.h>
 
+#include <algorithm>
 #include <array>
 #include <cstddef>
 #include <ctime>
@@ -165,15 +166,15 @@ TEST_CASE("converted lines keep their quotes, % and input, and record a failure 
   check_mailed_failure(sandbox, "dump");
 }
 
-TEST_CASE("a private dump stays private when it is replaced") {
+TEST_CASE("a private dump stays private when it is replaced, and the job keeps its umask") {
   SKIP_UNLESS(is_privileged());
   const Sandbox sandbox("root");
-  sandbox.write("/usr/local/bin/dump-db", "#!/bin/sh\necho rows\n", 0755);
+  sandbox.write("/usr/local/bin/dump-db", "#!/bin/sh\numask\n", 0755);
   const std::string crontab = conversion("Does status 0 mean that the work is done?", "pipefail");
   sandbox.write("/srv/db.gz", "", 0600);
 
-  CHECK_EXIT(sandbox.shell(value_in(crontab, "30 2 * * * ")).run(), exit_with(0));
-  CHECK(sandbox.shell("zcat db.gz; stat -c %a db.gz").run().out == "rows\n600\n");
+  CHECK_EXIT(sandbox.shell("umask 022; " + value_in(crontab, "30 2 * * * ")).run(), exit_with(0));
+  CHECK(sandbox.shell("zcat db.gz; stat -c %a db.gz").run().out == "0022\n600\n");
 }
 
 TEST_CASE("jobs that shared a lock file run one after the other on two hosts, even in a freeze") {
