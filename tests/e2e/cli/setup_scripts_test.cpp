@@ -8,6 +8,7 @@
 
 #include "support/base/temp_dir.h"
 #include "support/base/text.h"
+#include "support/manual/document.h"
 #include "support/processes/launch.h"
 #include "support/runner/requirements.h"
 
@@ -151,12 +152,13 @@ TEST_CASE("scripts/setup names a tool that is missing or too old, before it inst
   SKIP_UNLESS(can_unshare());
   struct Row {
     std::string tool, script, message;
+    int status = 3;
   };
   for (const Row& row : std::vector<Row>{
            {"g++", "echo 9", "GCC 16 or newer is required (found: 9)"},
            {"g++", "exit 127", "GCC 16 or newer is required (found: none)"},
            {"cmake", "echo cmake version 4.3.4", "CMake 4.4 or newer is required (found: 4.3.4)"},
-           {"cmake", "echo cmake version 4.10.0", "apt-get install failed"},
+           {"cmake", "echo cmake version 4.10.0", "apt-get install failed", 1},
            {"node", "echo v20.19.2", "Node.js 26 or newer is required (found: 20.19.2)"}}) {
     const SystemWithoutApt system;
     const TempDir dir;
@@ -167,9 +169,52 @@ TEST_CASE("scripts/setup names a tool that is missing or too old, before it inst
 
     const std::string os_release = dir.write("os-release", "VERSION_CODENAME=trixie\n");
     const ProcessResult result = system.script("setup").under(with_os_release(os_release)).run();
-    CHECK_EXIT(result, exit_with(1));
+    CHECK_EXIT(result, exit_with(row.status));
     CHECK_MESSAGE(contains(result.err, row.message), result.err);
   }
+}
+
+TEST_CASE("without GCC 16 or CMake 4.4, scripts/demo stops after the advice of scripts/setup") {
+  SKIP_UNLESS(can_unshare());
+  const TempDir dir;
+  const auto check_stops = [&dir](const SystemWithoutApt& system, const std::string& codename) {
+    const std::string os_release = dir.write("os-release", "VERSION_CODENAME=" + codename + "\n");
+    const ProcessResult result = system.script("demo").under(with_os_release(os_release)).run();
+    INFO(result.err);
+    CHECK_EXIT(result, exit_with(70));
+    CHECK(contains(result.err, "or newer is required (found: 3)"));
+    CHECK(contains(result.err, "micromamba; see \"Build requirements\" in " + kInstallPage));
+    CHECK(result.err.find(kContainerBuild) == result.err.rfind(kContainerBuild));
+    CHECK(!contains(result.err, "scripts/demo:"));
+  };
+
+  for (const std::string tool : {"g++", "cmake"}) {
+    const SystemWithoutApt system;
+    system.stub("bin/" + tool, "echo 3");
+    check_stops(system, "trixie");
+
+    system.stub("bin/dpkg-query", "exit 1");
+    system.stub("bin/apt-get", "exit 100");
+    check_stops(system, "trixie");
+    check_stops(system, "jammy");
+  }
+}
+
+TEST_CASE("without apt, scripts/demo still builds if it has the compiler and CMake") {
+  const SystemWithoutApt system;
+  system.stub("bin/cmake", R"([ "$1" = --version ] && echo 4.4.0)");
+  const auto check_builds = [](const Launch& demo) {
+    const ProcessResult result = demo.run();
+    CHECK_EXIT(result, exit_with(70));
+    CHECK(contains(result.err, "continuing anyway"));
+    CHECK(contains(result.err, "the build failed"));
+  };
+
+  check_builds(system.script("demo"));
+
+  system.stub("bin/g++", "echo 12");
+  system.stub("bin/g++-16", "echo 16");
+  check_builds(system.script("demo").env("CXX", "g++-16"));
 }
 
 TEST_CASE("only the full scripts/setup installs the databases, without a cluster or a service") {
@@ -278,6 +323,106 @@ TEST_CASE("scripts/deps/servers omits the servers of a release that the mirror l
   CHECK(rest.err == "scripts/deps/servers: unpacking redis-7 for the tests\n");
   CHECK(exists(servers + "redis-7"));
   CHECK(script.run().err == "");
+}
+
+/// scripts/deps/toolchain, with the system's directories moved into a temporary one, and a stub in
+/// place of micromamba.
+class ToolchainMachine {
+ public:
+  ToolchainMachine() {
+    for (const char* directory : {"stubs", "tmp", "opt", "usr/local/bin", "etc/ld.so.conf.d"})
+      std::filesystem::create_directories(dir_.file(directory));
+    const std::string script = source_text("scripts/deps/toolchain");
+    const std::string body = script.substr(script.find('\n'));
+    dir_.write("toolchain",
+               std::regex_replace(body, std::regex("/(opt|usr|etc)/"), dir_.path() + "$&"));
+
+    dir_.write("stubs/ldconfig", "#!/bin/sh\n", 0755);
+    // As with the real program, --quiet hides errors, and what it installs has its prefix built in.
+    dir_.write("stubs/micromamba", R"sh(#!/bin/sh
+      case "$*" in *--quiet*) exec 2> /dev/null ;; esac
+      until [ "$1" = --prefix ]; do shift; done
+      mkdir -p "$2/bin" "$2/lib"
+      case "${2##*/}: $FAULT" in
+        'gcc: offline' | 'tools: second download') echo 'Could not resolve host' >&2; exit 1 ;;
+        'tools: TERM' | 'tools: KILL') kill -s "$FAULT" "$SCRIPT_PID"; exit 1 ;;
+      esac
+
+      echo "$VERSION" | tee "$2/lib/specs" > "$2/version"
+      for name in cmake "$(uname -m)-conda-linux-gnu-gcc" "$(uname -m)-conda-linux-gnu-g++"; do
+        echo "#!/bin/sh
+          case \$* in *-print-libgcc*) echo $2/lib/libgcc.a ;; *) cat $2/version ;; esac
+        " > "$2/bin/$name"
+        chmod +x "$2/bin/$name"
+      done)sh",
+               0755);
+  }
+
+  ProcessResult install(const std::string& version, const std::string& fault = "") const {
+    // The outer shell reports a signal as a status.
+    const std::string command = "bash -c 'export SCRIPT_PID=$$; source ./toolchain'; exit $?";
+    return Launch(unshare_command({"sh", "-c", command}))
+        .cwd(dir_.path())
+        .env("PATH", dir_.file("stubs") + ":/usr/bin:/bin")
+        .env("TMPDIR", dir_.file("tmp"))
+        .env("VERSION", version)
+        .env("FAULT", fault)
+        .run();
+  }
+
+  /// The versions that the installed gcc and cmake print.
+  std::string versions() const { return output_of("usr/local/bin/gcc; usr/local/bin/cmake"); }
+
+  /// The directories that the script has left.
+  std::string directories() const {
+    return output_of("find opt tmp -mindepth 1 -maxdepth 2 | sort");
+  }
+
+ private:
+  std::string output_of(const std::string& command) const {
+    return Launch({"sh", "-c", command}).cwd(dir_.path()).run().out;
+  }
+
+  TempDir dir_;
+};
+
+TEST_CASE("scripts/deps/toolchain prints micromamba's error, and keeps the earlier installation") {
+  SKIP_UNLESS(can_unshare());
+  for (const std::string fault : {"offline", "second download"}) {
+    CAPTURE(fault);
+    const ToolchainMachine machine;
+    CHECK_EXIT(machine.install("1", fault), exit_with(1));
+    CHECK(machine.directories() == "");
+
+    CHECK_EXIT(machine.install("1"), exit_with(0));
+    const std::string directories = machine.directories();
+
+    const ProcessResult failed = machine.install("2", fault);
+    CHECK_EXIT(failed, exit_with(1));
+    CHECK_MESSAGE(contains(failed.err, "Could not resolve host"), failed.err);
+    CHECK(machine.versions() == "1\n1\n");
+    CHECK(machine.directories() == directories);
+
+    const ProcessResult upgraded = machine.install("2");
+    CHECK_EXIT(upgraded, exit_with(0));
+    CHECK(upgraded.out + upgraded.err == "");
+    CHECK(machine.versions() == "2\n2\n");
+    CHECK(machine.directories() == directories);
+  }
+}
+
+TEST_CASE("scripts/deps/toolchain restores the earlier installation after an interruption") {
+  SKIP_UNLESS(can_unshare());
+  const ToolchainMachine machine;
+  CHECK_EXIT(machine.install("1"), exit_with(0));
+
+  CHECK_EXIT(machine.install("2", "TERM"), exit_with(143));
+  CHECK(machine.versions() == "1\n1\n");
+
+  // After SIGKILL, only the next run can do that.
+  CHECK_EXIT(machine.install("2", "KILL"), exit_with(137));
+  CHECK_EXIT(machine.install("2", "offline"), exit_with(1));
+  CHECK(machine.versions() == "1\n1\n");
 }
 
 }  // namespace
