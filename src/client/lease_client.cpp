@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "base/printable.h"
 #include "client/script_reply.h"
 #include "redis/server_info.h"
 
@@ -298,7 +297,7 @@ void LeaseClient::on_alarm() {
   const TimePoint now = os::EventLoop::now();
   if (!pending_replies_.empty() && now >= pending_replies_.front().since + timeouts_.reply) {
     router_.avoid(connection_.session().endpoint());
-    return fail_all(redis::transient("no reply for " + printable(timeouts_.reply)));
+    return fail_all(redis::transient(connection_.session().no_reply_text(timeouts_.reply)));
   }
 
   // If the Sentinels have not replied in time, report the renewals anyway, so the lease continues.

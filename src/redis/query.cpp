@@ -3,7 +3,6 @@
 #include <functional>
 #include <utility>
 
-#include "base/printable.h"
 #include "redis/errors.h"
 
 namespace redlock::redis {
@@ -84,7 +83,7 @@ void Query::end(std::optional<Failure> failure) {
 }
 
 void Query::on_alarm() {
-  if (session_) return end(transient("no reply for " + printable(timeout_)));
+  if (session_) return end(transient(session_->no_reply_text(timeout_)));
   const Done done = done_;
   done();  // may destroy this
 }

@@ -7,6 +7,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -28,6 +29,8 @@ struct IoContext {
   LookupCache& lookups;
   /// nullptr if no server uses TLS.
   Tls* tls = nullptr;
+  /// The Endpoint::display() of each node that has replied. Copies of this context share it.
+  std::shared_ptr<std::set<std::string>> replied = std::make_shared<std::set<std::string>>();
 };
 
 /// Credentials, and the checks that a server must pass before the session is ready.
@@ -88,6 +91,8 @@ class Session {
   void authenticate();
   /// The error message to report if the current step, such as the DNS lookup, times out now.
   std::string pending() const { return timeout_text(os::EventLoop::now() - started_at_); }
+  /// The error message for a command that has had no reply for `waited`.
+  std::string no_reply_text(Duration waited) const;
   /// Queues one command. The session must be ready.
   void command(const std::vector<std::string>& arguments) { connection_->command(arguments); }
   void flush() { connection_->flush(); }
@@ -120,6 +125,7 @@ class Session {
   void become_ready();
   std::optional<Failure> check_setup_reply(SetupStep setup, const Reply& reply) const;
   std::string timeout_text(Duration waited) const;
+  const char* tls_hint() const;
   void report(Events events);
   void end(Failure failure);
 

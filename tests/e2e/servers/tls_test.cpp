@@ -425,5 +425,24 @@ TEST_CASE("a CA that --cacert rejects is not trusted through --cacertdir") {
              exit_with(77));
 }
 
+TEST_CASE("a port that stays silent after a plain request gets the hint about rediss") {
+  RedisServer server;
+  server.pause();
+  const std::vector<std::string> actions[] = {{"job", "true"}, {"--status", "job"}, {"--check"}};
+  for (const std::string& url : {server.url(), server.url(":password")}) {
+    for (const std::vector<std::string>& action : actions) {
+      CAPTURE(url);
+      CAPTURE(action);
+      const ProcessResult result =
+          redlock({"-r", url, "--connect-timeout", "1s", "--node-timeout", "300ms", "--json"})
+              .args(action)
+              .run();
+      CHECK_EXIT(result, exit_with(69));
+      CHECK_MESSAGE(contains(result.out + result.err, "change redis to rediss"), result.out,
+                    result.err);
+    }
+  }
+}
+
 }  // namespace
 }  // namespace redlock::test

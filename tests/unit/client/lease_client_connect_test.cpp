@@ -143,7 +143,8 @@ TEST_CASE("the error states the whole timeout, even if the session starts late")
 
 TEST_CASE("the connect timeout covers resolving, connecting and the setup commands") {
   std::string url;
-  std::string reason = "connected, but no reply within 200ms";
+  std::string reason =
+      "connected, but no reply within 200ms (for a TLS port, change redis to rediss in the URL)";
   const FullListener hanging;
   FakeRedis silent([](const FakeRedis::Command&) { return FakeResponse{}; });
   SUBCASE("resolving") {

@@ -161,6 +161,20 @@ TEST_CASE("a rejected AUTH or SELECT fails all requests without sending them") {
   }
 }
 
+TEST_CASE("a timeout suggests TLS only until the server has replied, on any connection") {
+  std::size_t seen = 0;  // by the server's thread only
+  FakeRedis server([&seen](const FakeRedis::Command&) {
+    return ++seen == 2 ? FakeResponse{kGranted} : FakeResponse{};
+  });
+  NodeDriver driver(server.url(), limits(kLong, kShort));
+  CHECK(driver.outcome(driver.acquire()).reason ==
+        "no reply for 200ms (for a TLS port, change redis to rediss in the URL)");
+
+  CHECK(driver.outcome(driver.acquire()).reply_code == ReplyCode::granted);
+  for (int connection = 0; connection < 2; ++connection)
+    CHECK(driver.outcome(driver.renew()).reason == "no reply for 200ms");
+}
+
 TEST_CASE("a reply timeout drops the connection, and the next request reconnects") {
   std::size_t seen = 0;  // by the server's thread only
   FakeRedis server([&seen](const FakeRedis::Command&) {
@@ -170,9 +184,9 @@ TEST_CASE("a reply timeout drops the connection, and the next request reconnects
   const std::vector<RequestId> requests = {driver.acquire(), driver.release()};
   for (const RequestId request : requests) {
     CHECK(driver.outcome(request).reply_code == ReplyCode::unknown);
-    CHECK(driver.outcome(request).reason == "no reply for 200ms");
+    CHECK(driver.outcome(request).reason.starts_with("no reply for 200ms"));
   }
-  CHECK(driver.outcome(driver.acquire()).reason == "no reply for 200ms");
+  CHECK(driver.outcome(driver.acquire()).reason.starts_with("no reply for 200ms"));
   CHECK(driver.outcome(driver.acquire()).reply_code == ReplyCode::granted);
   CHECK(server.connections() == 3);
 }
