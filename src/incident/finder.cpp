@@ -137,9 +137,10 @@ std::optional<Incident> IncidentFinder::blocked(const core::Verdict& verdict, Ti
   const bool has_survivors = holder.is_running && !holder.is_broken && run_with_survivors_ &&
                              holder.id.starts_with(run_with_survivors_->id);
 
-  Incident incident{{Kind::held, kSkipCause, occurrence_.id, token},
-                    has_survivors ? report::survivors_text(occurrence_, *run_with_survivors_)
-                                  : report::blocked_text(config_, lease_, now)};
+  Incident incident{
+      {Kind::held, kSkipCause, occurrence_.id, token},
+      has_survivors ? report::survivors_text(occurrence_, *run_with_survivors_, holder.remaining)
+                    : report::blocked_text(config_, lease_, now)};
   if (is_run) incident.holder = holder.id;
   return incident;
 }

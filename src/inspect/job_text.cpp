@@ -222,7 +222,7 @@ std::string skip_reason_text(const job::Job& job, const store::Notice& notice) {
     case store::Notice::Kind::held:
       if (store::parse_break(notice.detail)) return "lock held by --break";
       if (!run) return "lock held by another client";
-      if (had_survivors(job, notice))
+      if (!run->finished && had_survivors(job, notice))
         return fmt::format("lock held for processes on {} that could not be killed", host);
       return fmt::format("lock {} by {} (pid {}) since {}", run->finished ? "retained" : "held",
                          host, run->pid, local_time(run->since));

@@ -53,12 +53,13 @@ std::string blocked_text(const config::Config& config, const core::Lease& lease,
   return skipped_text(config.lock.occurrence, reason);
 }
 
-std::string survivors_text(const config::OccurrenceConfig& occurrence, const core::PastRun& run) {
+std::string survivors_text(const config::OccurrenceConfig& occurrence, const core::PastRun& run,
+                           Duration lease_left) {
   const std::string reason = fmt::format(
-      "processes of the run that started {} have survived SIGKILL, and still have the lock; on "
-      "that host, kill them as root, or repair the mount on which they hang; the log or mail of "
-      "that run lists them",
-      render::origin_text(run.origin));
+      "the lock is still held because processes of the run that started {} have survived SIGKILL "
+      "(lease ends in {}); the log or mail of that run lists them; if they still run, kill them as "
+      "root, or repair the mount on which they hang",
+      render::origin_text(run.origin), format_duration(lease_left));
   return skipped_text(occurrence, reason);
 }
 

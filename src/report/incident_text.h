@@ -15,8 +15,10 @@ namespace redlock::report {
 
 /// The occurrence was skipped because the lock was held. `lease` must have seen the holder.
 std::string blocked_text(const config::Config& config, const core::Lease& lease, TimePoint now);
-/// The same if the lock is held for the survivors of `run`, which has exited.
-std::string survivors_text(const config::OccurrenceConfig& occurrence, const core::PastRun& run);
+/// The same if the holder is `run`, which has exited with survivors. They may have exited since,
+/// because without a keeper the lock is left to expire.
+std::string survivors_text(const config::OccurrenceConfig& occurrence, const core::PastRun& run,
+                           Duration lease_left);
 /// COMMAND was not started because of the pause that `lease` has seen.
 std::string paused_text(const config::LockConfig& lock, const core::Lease& lease, TimePoint now);
 /// The scheduled occurrence was not started because of that pause. A poll may still start it.

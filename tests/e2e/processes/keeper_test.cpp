@@ -121,7 +121,7 @@ TEST_CASE("the mail and the history of a time that the keeper blocks name the su
       redlock(job.server, {"-q", "--max-run", "1h", "--schedule", "@yearly", "job", "true"}).run();
   CHECK_REFUSED(skipped);
   REQUIRE_MESSAGE(lines_of(skipped.err).size() == 1, skipped.err);
-  CHECK(contains(skipped.err, phrase::kWasSkipped + ": processes of the run that started on "));
+  CHECK(contains(skipped.err, phrase::kWasSkipped + ": the lock is still held because processes "));
   CHECK(contains(skipped.err, "have survived SIGKILL"));
   CHECK_FALSE(contains(skipped.err, "pid"));
   CHECK_FALSE(contains(skipped.err, "--max-run"));
@@ -129,6 +129,18 @@ TEST_CASE("the mail and the history of a time that the keeper blocks name the su
   const std::string history = job.print("--history");
   CHECK_MESSAGE(contains(history, "skipped: lock held for processes on "), history);
   CHECK_FALSE(contains(history, "pid"));
+}
+
+TEST_CASE("a cooldown that outlasts the survivors is not blamed on them") {
+  SKIP_UNLESS(is_privileged());
+  RootJob job;
+  const pid_t keeper = job.reach_limit(job.launch({"--once-for", "v1", "--min-hold", "1h"}));
+  job.finish();
+  REQUIRE(wait_until([keeper] { return !is_running(keeper); }));
+
+  const ProcessResult skipped = redlock(job.server, {"--once-for", "v2", "job", "true"}).run();
+  CHECK(contains(skipped.err, "the lock is retained after an earlier start"));
+  CHECK(contains(job.print("--history"), "skipped: lock retained by "));
 }
 
 TEST_CASE("the keeper has its own name and session, and no descriptor of the caller") {
