@@ -42,6 +42,14 @@ void OptionValue::reject_unless_path() const {
        config::kExitConfig);
 }
 
+void OptionValue::reject_unless_plain_path() const {
+  constexpr std::size_t kMaxBytes = 40;
+  constexpr std::string_view kPlain =
+      "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-./_~$";
+  if (text.size() > kMaxBytes || text.find_first_not_of(kPlain) != std::string::npos)
+    reject_unless_path();
+}
+
 bool OptionValue::boolean() const {
   if (text == "0" || text == "false" || text == "no" || text == "off") return false;
   if (text == "1" || text == "true" || text == "yes" || text == "on") return true;

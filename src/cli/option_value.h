@@ -40,6 +40,9 @@ struct OptionValue {
   /// without showing the text, unless that is empty, exists, or begins with a directory that
   /// exists.
   void reject_unless_path() const;
+  /// The same for a configuration or a certificate. Those are never one short word, so such a text
+  /// is accepted too, and the error for the missing file shows it.
+  void reject_unless_plain_path() const;
 
   bool boolean() const;
   /// `hint` is appended to a syntax error.

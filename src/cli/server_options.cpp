@@ -217,6 +217,7 @@ void resolve_servers(Settings& settings, config::GetEnv get_env) {
     fail("--cert and --key must be used together");
   }
   if (std::ranges::any_of(servers.urls, &redis::Url::tls)) {
+    for (const OptionValue& path : settings.tls_paths) path.reject_unless_plain_path();
     settings.tls_key.reject_unless_path();
   } else if (!settings.tls_source.empty()) {
     fail(settings.tls_source +

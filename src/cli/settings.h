@@ -45,7 +45,8 @@ struct Settings : config::Config {
   OptionValue password_file;
   OptionValue password_command;
   OptionValue sentinel_password_file;
-  std::string tls_source;  ///< an option on the command line that requires a TLS server
+  std::string tls_source;              ///< an option on the command line that requires a TLS server
+  std::vector<OptionValue> tls_paths;  ///< of certificates
   OptionValue tls_key;
 };
 

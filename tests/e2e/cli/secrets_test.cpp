@@ -88,28 +88,24 @@ TEST_CASE("a key or a password in the value of any option is masked") {
 
 TEST_CASE("the content of a file in place of its path is reported, and not shown") {
   const Site site;
-  const Args settings{"ttl = 1m\nredis = " + kUrl, "password-command = echo " + kSecret};
-  const Args pem{kKey, replace_all(kKey, "\n", "\\n")};
-  const Args base64{kBase64, kBase64 + "\\n" + kBase64};
-  const auto error_for = [&site](const std::string& variable, const std::string& content) {
-    const ProcessResult result =
-        run_without_leak(site.launch({"job", "true"}).env(variable, content));
-    CHECK_EXIT(result, exit_with(78));
-    return result.err;
-  };
-  const auto check_hidden = [&](const std::string& variable, const Args& contents) {
-    for (const std::string& content : contents) {
-      const std::string error = error_for(variable, content);
-      CHECK_MESSAGE(contains(error, variable + ": No such file or directory; "), error);
-      CHECK_MESSAGE(contains(error, "the value is not shown"), error);
-    }
-  };
+  const Args contents = {kKey,
+                         replace_all(kKey, "\n", "\\n"),
+                         kBase64,
+                         kBase64 + "\\n" + kBase64,
+                         "ttl = 1m\nredis = " + kUrl,
+                         "password-command = echo " + kSecret,
+                         "cmVkaXMgPSByZWRpczovLzp" + kSecret + "AbG9jay1zZXJ2ZXIK",
+                         "client.pem:" + kSecret};
 
-  for (const Args& contents : {settings, pem, base64}) check_hidden("REDLOCK_RUN_KEY", contents);
-  check_hidden("REDLOCK_RUN_CONFIG", settings);
-  for (const std::string key : {"CERT", "CACERT", "CACERTDIR", "CONFIG"}) {
-    for (const std::string& content : pem)
-      CHECK(contains(error_for("REDLOCK_RUN_" + key, content), "***"));
+  for (const std::string key : {"KEY", "CERT", "CACERT", "CACERTDIR", "CONFIG"}) {
+    for (const std::string& content : contents) {
+      const std::string variable = "REDLOCK_RUN_" + key;
+      const ProcessResult result =
+          run_without_leak(site.launch({"job", "true"}).env(variable, content));
+      CHECK_EXIT(result, exit_with(78));
+      CHECK_MESSAGE(contains(result.err, variable + ": No such file or directory; "), result.err);
+      CHECK_MESSAGE(contains(result.err, "the value is not shown"), result.err);
+    }
   }
 
   const std::string file = site.dir.write("conf", "key = " + kBase64 + "\n");
