@@ -70,8 +70,9 @@ std::string paused_text(const config::LockConfig& lock, const core::Lease& lease
 std::string paused_time_text(const config::LockConfig& lock, const core::Lease& lease,
                              TimePoint now) {
   return fmt::format(
-      "{} was not started, and the job is not due again until {}; unless a later start makes up "
-      "for it, start its command line by hand after the pause, without --max-delay; it is {}",
+      "{} was not started, and the job is not due again until {}; unless a later start runs this "
+      "occurrence, start the job's command line by hand, without --max-delay, once this pause has "
+      "ended: {}",
       render::occurrence_name(lock.occurrence.id), local_time(lock.occurrence.details.next_due),
       render::holder_text(lease, lock.slot_keys, now));
 }
@@ -101,8 +102,8 @@ std::string failed_text(const config::LockConfig& lock, const FailedAttempt& att
   }
 
   return fmt::format(
-      "{} has failed: COMMAND exited with status {}{}; -q reports this at most every 12 hours, so "
-      "see --history for other failures",
+      "{} has failed: COMMAND exited with status {}{}; -q reports similar failures at most every "
+      "12 hours, so see --history for others",
       render::occurrence_name(occurrence.id), attempt.status, details);
 }
 
