@@ -36,6 +36,28 @@ Args listed_names(const VirtualTime& time, Version version, const std::string& o
   return names;
 }
 
+TEST_CASE("a time for which a pause has refused a run of one version is excused by the other") {
+  SKIP_UNLESS(has_previous_release());
+  for (const auto& [first, second] : kBothOrders) {
+    CAPTURE(name_of(first));
+    RedisServer server;
+    VirtualTime time(server);
+    const auto run = [&time](Version version, const Args& args) {
+      return time.launch(args, program_of(version)).run();
+    };
+
+    // The job has never run, so only the refused run records the time.
+    CHECK_EXIT(run(second, {"--pause", "1h", "--note", "a [schedule=x;due=1]", "job"}),
+               exit_with(0));
+    CHECK_REFUSED(run(first, daily("job", "true")));
+    time.advance_to(8 * kHour);
+    CHECK_EXIT(run(second, {"--history", "job", "--overdue", "15m"}), exit_with(0));
+    const auto job = nlohmann::json::parse(run(second, {"--json", "--history", "job"}).out);
+    CHECK(job.at("schedule") == "30 2 * * *");
+    CHECK(job.at("due") == "2030-01-08T02:30:00Z");
+  }
+}
+
 TEST_CASE("one version lists no further job after --remind and a pause of the other, and runs it") {
   SKIP_UNLESS(has_previous_release());
   for (const auto& [first, second] : kBothOrders) {

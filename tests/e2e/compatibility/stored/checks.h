@@ -369,6 +369,13 @@ inline const std::map<std::string, void (*)(Site&, int format)> kChecks{
     {"scheduled_paused", check_pause_excuses_its_times},
     {"pause_expired", check_past_pause},
     {"pause_ended", check_past_pause},
+    {"refused_by_pause",
+     [](Site& s, int) {
+       const Json skipped = history_of(s).at("skipped_by_pause").at(0);
+       CHECK(skipped.at("first") == kSecondTime);
+       CHECK(skipped.at("paused_by").at("user") == "operator");
+       s.run(kMonitor);
+     }},
     {"acknowledged",
      [](Site& s, int) {
        CHECK(outcomes_of(s) == Args{"failure"});

@@ -176,6 +176,13 @@ inline const std::map<std::string, void (*)(Site&)> kStates{
        s.run({"--resume", "job"});
        s.time.advance_to(3 * kDay + kHour);
      }},
+    {"refused_by_pause",
+     [](Site& s) {
+       pause_after_success(s, "25h");
+       s.time.advance_to(kDay + 1);
+       s.run(scheduled(s, "true"), 75);
+       s.time.advance_to(kDay + 8 * kHour);
+     }},
     {"acknowledged",
      [](Site& s) {
        s.run(scheduled(s, "false"), 1);
