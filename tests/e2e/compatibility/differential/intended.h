@@ -18,7 +18,15 @@ struct Intended {
 };
 
 inline std::vector<Intended> intended_differences() {
-  return {};
+  const Step failure{{{"--quiet"}, {"--once-for", "v1"}}, "job", {"./job", "exit 3"}};
+  return {
+      {"-q reports the failure of a later attempt separately from that of the first",
+       [](Comparison& c) {
+         if (c.reports(" in attempt ") && !c.reports(" in attempt 1;"))
+           c.allow_new_error("has failed: COMMAND exited with status");
+       },
+       {.steps = {failure, failure}}},
+  };
 }
 
 }  // namespace redlock::test::differential
