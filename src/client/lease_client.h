@@ -79,6 +79,10 @@ class LeaseClient {
   void set_timeouts(LeaseTimeouts timeouts);
   /// The error to report if the current connection attempt times out now; empty if there is none.
   std::string pending() const { return connection_.pending(); }
+  /// What to append to the timeout of a request on the established connection; may be empty.
+  const char* timeout_hint() {
+    return connection_.is_ready() ? connection_.session().tls_hint() : "";
+  }
   /// The remote address; nullopt without a connection, or if the lock has only one server.
   const std::optional<redis::Peer>& peer() const { return peer_; }
   /// The server's name for messages; never contains a password.

@@ -152,6 +152,7 @@ void MasterConnection::on_session_ready() {
 void MasterConnection::become_ready() {
   state_ = State::ready;
   failure_.reset();
+  previous_error_.clear();
 }
 
 /// Tries the next node. If none is left, a renewal, heal or final release repeats discovery until
@@ -186,6 +187,10 @@ void MasterConnection::on_connect_failed(Failure failure) {
 std::string MasterConnection::pending() const {
   if (is_closed() || is_ready()) return {};
   if (failure_) return failure_->reason;
+  // An attempt that has only just begun shows nothing about the server.
+  const bool is_new = os::EventLoop::now() - opened_at_ < kRetryDelay;
+  if (is_new && !previous_error_.empty()) return previous_error_;
+
   if (state_ != State::connecting) return sentinels_.pending();
   if (url_.kind == Url::Kind::server) return session_->pending();
   return session_->endpoint().display() + ": " + session_->pending();
@@ -198,6 +203,7 @@ void MasterConnection::on_backoff_ended() {
 }
 
 void MasterConnection::fail(Failure failure) {
+  previous_error_ = failure.reason;
   callbacks_.events({.end = std::move(failure)});
 }
 

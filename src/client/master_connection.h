@@ -100,6 +100,8 @@ class MasterConnection {
   /// The nodes that this connection attempt has not tried yet, and its first failure.
   std::deque<redis::Endpoint> candidates_;
   std::optional<redis::Failure> failure_;
+  /// Why the previous attempt has failed; empty if it has succeeded.
+  std::string previous_error_;
   TimePoint opened_at_;
   /// By when the server must be ready; valid only during an attempt.
   TimePoint deadline_;

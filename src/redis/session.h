@@ -93,6 +93,9 @@ class Session {
   std::string pending() const { return timeout_text(os::EventLoop::now() - started_at_); }
   /// The error message for a command that has had no reply for `waited`.
   std::string no_reply_text(Duration waited) const;
+  /// The end of a message about a missing reply; may be empty. It suggests TLS if the node has
+  /// never replied: a TLS port closes a plain-text connection without a message, or stays silent.
+  const char* tls_hint() const;
   /// Queues one command. The session must be ready.
   void command(const std::vector<std::string>& arguments) { connection_->command(arguments); }
   void flush() { connection_->flush(); }
@@ -125,7 +128,6 @@ class Session {
   void become_ready();
   std::optional<Failure> check_setup_reply(SetupStep setup, const Reply& reply) const;
   std::string timeout_text(Duration waited) const;
-  const char* tls_hint() const;
   void report(Events events);
   void end(Failure failure);
 

@@ -139,12 +139,13 @@ std::string FailureReasons::of_server(std::size_t server, bool include_held, Tim
   }
   if (!report.overdue && waited < timing.node_timeout) return {};
 
-  if (std::string pending = pending_(server); !pending.empty()) return pending;
-  if (timing.strict_node_timeout) {
-    return fmt::format("no reply within {}", format_duration(timing.node_timeout));
-  }
+  const auto [error, hint] = pending_(server);
+  if (!error.empty()) return error;
+  if (timing.strict_node_timeout)
+    return fmt::format("no reply within {}{}", format_duration(timing.node_timeout), hint);
   if (report.round_trip > timing.renew_interval) return too_slow(report);
-  return fmt::format("no reply within {}", format_duration(std::max(waited, timing.node_timeout)));
+  return fmt::format("no reply within {}{}", format_duration(std::max(waited, timing.node_timeout)),
+                     hint);
 }
 
 std::string FailureReasons::of_servers(bool include_held, TimePoint now) const {
@@ -156,8 +157,8 @@ std::string FailureReasons::of_servers(bool include_held, TimePoint now) const {
     if (!reason.empty()) {
       all.push_back(servers_[i] + ": " + reason);
     } else if (awaits_reply) {
-      const std::string pending = pending_(i);
-      open.push_back(servers_[i] + ": " + (pending.empty() ? "no reply yet" : pending));
+      const auto [error, hint] = pending_(i);
+      open.push_back(servers_[i] + ": " + (error.empty() ? "no reply yet" + hint : error));
     }
   }
 
@@ -188,7 +189,7 @@ std::string FailureReasons::of_renewal(TimePoint now, TimePoint resumed_at) cons
     } else if (report.awaiting_since.is_never()) {
       continue;
     } else if (std::max(report.awaiting_since, resumed_at) + node_timeout <= now) {
-      const std::string pending = pending_(i);
+      const std::string pending = pending_(i).error;
       const bool is_stale = now - report.received_at > lease_.connect_limit();
       if (reason.empty() || (is_stale && !pending.empty())) reason = pending;
       if (reason.empty()) reason = "no reply for " + format_duration(now - report.awaiting_since);
@@ -204,7 +205,7 @@ std::string FailureReasons::of_release() const {
     const core::ServerReport& report = lease_.report(ServerIndex(i));
     if (!lease_.may_have_key(ServerIndex(i)) && !lease_.needs_record(ServerIndex(i))) continue;
     const std::string reason =
-        report.reason.empty() ? pending_(i) : render::strip_trailing_period(report.reason);
+        report.reason.empty() ? pending_(i).error : render::strip_trailing_period(report.reason);
     all.push_back(servers_[i] + ": " + (reason.empty() ? "no reply" : reason));
   }
   return fmt::format("{}", fmt::join(all, "; "));

@@ -44,8 +44,14 @@ class ServerWarnings {
 /// "SERVER: reason; SERVER: reason".
 class FailureReasons {
  public:
-  /// Returns the error to report if a server's connection attempt times out now; "" if it has none.
-  using Pending = std::function<std::string(std::size_t server)>;
+  /// What to report if the connection to a server times out now. Both parts may be empty.
+  struct Timeout {
+    /// The error of a connection attempt.
+    std::string error;
+    /// What to append to the timeout of a request on an established connection.
+    std::string hint;
+  };
+  using Pending = std::function<Timeout(std::size_t server)>;
 
   /// `servers` holds the names by ServerIndex. It and `lease` must outlive this object.
   FailureReasons(const core::Lease& lease, const std::vector<std::string>& servers, Pending pending)

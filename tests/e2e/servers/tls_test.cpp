@@ -428,15 +428,21 @@ TEST_CASE("a CA that --cacert rejects is not trusted through --cacertdir") {
 TEST_CASE("a port that stays silent after a plain request gets the hint about rediss") {
   RedisServer server;
   server.pause();
-  const std::vector<std::string> actions[] = {{"job", "true"}, {"--status", "job"}, {"--check"}};
+  const std::vector<std::string> actions[] = {
+      {"--connect-timeout", "2s", "job", "true"},
+      // These three runs end before the connection times out.
+      {"-w", "1s", "job", "true"},
+      {"-w", "2s", "job", "true"},
+      {"--connect-timeout", "500ms", "--node-timeout", "200ms", "job", "true"},
+      // This wait ends just as the connection times out, and the next one is opened.
+      {"-w", "1s", "--connect-timeout", "3s", "job", "true"},
+      {"--connect-timeout", "1s", "--status", "job"},
+      {"--connect-timeout", "1s", "--check"}};
   for (const std::string& url : {server.url(), server.url(":password")}) {
     for (const std::vector<std::string>& action : actions) {
       CAPTURE(url);
       CAPTURE(action);
-      const ProcessResult result =
-          redlock({"-r", url, "--connect-timeout", "1s", "--node-timeout", "300ms", "--json"})
-              .args(action)
-              .run();
+      const ProcessResult result = redlock({"-r", url, "--json"}).args(action).run();
       CHECK_EXIT(result, exit_with(69));
       CHECK_MESSAGE(contains(result.out + result.err, "change redis to rediss"), result.out,
                     result.err);
