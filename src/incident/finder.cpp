@@ -165,7 +165,13 @@ std::optional<Incident> IncidentFinder::paused(const core::Verdict& verdict, Tim
 std::optional<Incident> IncidentFinder::paused_time(const core::Verdict& verdict,
                                                     TimePoint now) const {
   if (verdict.ending != core::Ending::paused || !lease_.last_held()) return std::nullopt;
-  const store::Notice notice{.cause = "paused", .subject = occurrence_.id};
+
+  // A notice about the occurrence itself suppresses the reports that it was blocked or late. Those
+  // are new incidents if the pause ends in time for another start.
+  const bool ends_in_time = now + lease_.last_held()->holder.remaining < lease_.late_at();
+  const bool may_start_again = occurrence_.has_max_delay && ends_in_time;
+  const store::Notice notice{.cause = "paused",
+                             .subject = (may_start_again ? "paused:" : "") + occurrence_.id};
 
   const store::StartDetails& times = occurrence_.details;
   const bool is_rare = times.next_due - times.due > kRareInterval;

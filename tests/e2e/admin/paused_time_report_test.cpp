@@ -88,6 +88,28 @@ TEST_CASE("a pause that ends within --max-delay is reported once, whether or not
   CHECK(made_up.out + made_up.err == "ran\n");
 }
 
+TEST_CASE("the report of a short pause does not hide that the polls after it have lost the time") {
+  for (const bool is_blocked : {true, false}) {
+    CAPTURE(is_blocked);
+    Fleet fleet(1);
+    fleet.cron("job", kMonthly);
+    fleet.time.advance_to(31 * kDay + 1);
+    fleet.run_silently({"--pause", "30m", "job"});
+    CHECK(reports_pause(fleet, kMonthly, {"--max-delay", "2h"}));
+
+    fleet.time.advance_to(31 * kDay + (is_blocked ? kHour : 3 * kHour));
+    if (is_blocked) fleet.quorum[0].set_px(kJobKey, "other", 600'000);
+    const ProcessResult poll =
+        fleet.run({"--schedule", kMonthly, "--max-delay", "2h", "job", "true"});
+    CHECK_REFUSED(poll);
+    CHECK_MESSAGE(contains(poll.err, phrase::kWasSkipped), poll.err);
+
+    const Json skipped = fleet.time.history("job").value("skipped", Json::array());
+    REQUIRE(skipped.size() == 1);
+    CHECK(skipped[0].at("reason") == (is_blocked ? "held" : "too_late"));
+  }
+}
+
 TEST_CASE("after a pause that outlasts --max-delay, the polls do not report the time as too late") {
   Fleet fleet = single_or_degraded();
   fleet.cron("job", kMonthly);
