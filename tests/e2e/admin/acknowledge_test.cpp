@@ -223,11 +223,12 @@ TEST_CASE("--acknowledge fails if the holder has started before the end of the l
   VirtualTime time(server);
   cron(time, "job", 3);
   time.advance_to(kDay);
-  // The clock of this host is a minute ahead.
-  const std::string ahead = std::to_string(time.offset_seconds() + 60);
-  CHECK_EXIT(time.launch({"--schedule", kDaily, "job", "false"}).env("RR_AHEAD", ahead).run(),
-             exit_with(1));
-  const Run holder = start_holder(time, {"--ttl", "1h"});
+  cron(time, "job", 1);
+  // The holder's clock is behind, but by less than the minute for which its start time is trusted.
+  Run holder = time.launch({"--ttl", "1h", "job", "-c", "echo on; exec sleep 600"})
+                   .env("RR_AHEAD", std::to_string(time.offset_seconds() - 30))
+                   .start();
+  holder.run_until([&holder] { return !holder.out().empty(); });
 
   const auto record = server.get(kJobRecord);
   const ProcessResult result = time.run({"--acknowledge", "job"});
