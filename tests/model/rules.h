@@ -37,6 +37,10 @@ enum Property : std::uint32_t {
 
   every_property = (1U << 20) - 1,
   occurrence_properties = every_property & ~(success_final - 1),
+
+  /// With clocks: no vote is split before a pending reply is overdue. This is false by design; its
+  /// counterexample shows that a search includes the shortened wait for a silent server.
+  awaits_every_vote = 1U << 20,
 };
 
 /// Injected bugs. Each violates a property, which the search must detect.

@@ -87,6 +87,7 @@ class World {
   void end_process(std::uint8_t client, bool killed);
   void deliver_reply(std::uint8_t client, std::uint8_t node);
   void tick(std::uint8_t client);
+  void check_awaited_votes(std::uint8_t client);
   void feed(std::uint8_t client, const Input& input);
   /// Without clocks a release without a start does nothing that expiry could not do.
   bool covered_by_expiry(const Message& message) const {

@@ -76,9 +76,24 @@ void World::tick(std::uint8_t index) {
   }
   const LeaseId before = client.lease;
   const std::int32_t age = client.age;
+  const bool was_voting = summary(client).state == core::Lease::State::acquiring;
   feed(index, {.kind = Input::tick});
+  if (was_voting && (rules_.properties & awaits_every_vote) != 0) check_awaited_votes(index);
   if (client.lease == before && age == 0 && next_tick(client) <= 0) {
     record_violation(no_deadlock, "a wakeup makes no progress");
+  }
+}
+
+void World::check_awaited_votes(std::uint8_t index) {
+  const Client& client = state_->clients[index];
+  if (client.lease == 0 || summary(client).state != core::Lease::State::rolling_back ||
+      summary(client).refusal != core::Refusal::split)
+    return;
+
+  for (std::uint8_t node = 0; node < kNodes; ++node) {
+    const auto waited = Duration::nanoseconds(cache_.sent_before(client.lease, node, false));
+    if (waited > Duration() && waited < rules_.lease.timing.node_timeout)
+      record_violation(awaits_every_vote, "a vote is split without a reply that is not overdue");
   }
 }
 
