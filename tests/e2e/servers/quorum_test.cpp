@@ -174,6 +174,20 @@ TEST_CASE("an unresponsive minority delays neither acquisition nor release") {
   CHECK(degraded.only_records_left());
 }
 
+TEST_CASE("the report of a short run does not wait for an unresponsive minority") {
+  Quorum quorum(3);
+  quorum.each(0, 2, [](RedisServer& server) { server.set_px(kJobKey, "other", 3'600'000); });
+  quorum[2].pause();
+
+  // Each of these timeouts is longer than that of the test.
+  const std::vector<std::string> options{
+      "-q", "--once-for", "x", "--ttl", "1h", "--node-timeout", "2m", "--connect-timeout", "10m"};
+  CHECK(contains(refused(quorum, options, 75).err, phrase::kWasSkipped));
+  const ProcessResult repeated = probe_job(quorum, options, {"exit", "0"}).run();
+  CHECK_EXIT(repeated, exit_with(75));
+  CHECK(repeated.err == "");
+}
+
 TEST_CASE("a black-holed minority delays neither acquisition nor release") {
   Quorum healthy(5);
   Quorum degraded(5);
