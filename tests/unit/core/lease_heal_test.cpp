@@ -210,7 +210,8 @@ TEST_CASE("an unresponsive server does not block renewals, and its late reply is
   CHECK(has_pending(d, 0, RequestKind::heal));
 }
 
-TEST_CASE("retries to an unreachable server back off to once per round") {
+/// How many requests a holder sends in 60 renewal rounds to a server that always fails with `code`.
+std::size_t tries_in_a_minute(ReplyCode code) {
   LeaseDriver d(lease_config(3));
   d.begin();
   for (std::size_t i = 0; i < 3; ++i) d.grant(i);
@@ -223,10 +224,22 @@ TEST_CASE("retries to an unreachable server back off to once per round") {
     }
     if (d.pending(0)) {
       ++tries;
-      d.reply(0, ReplyCode::unknown);
+      d.reply(0, code);
     }
     REQUIRE(d.lease.state() == Lease::State::holding);
   }
+  return tries;
+}
+
+TEST_CASE("retries to an unreachable server back off to four times the first delay") {
+  // The delay is then 720 ms on average, and each round adds a try.
+  const std::size_t tries = tries_in_a_minute(ReplyCode::unknown);
+  CHECK(tries > 90);
+  CHECK(tries <= 60 + 84);
+}
+
+TEST_CASE("retries to a server that denies access back off to once per round") {
+  const std::size_t tries = tries_in_a_minute(ReplyCode::refused);
   CHECK(tries >= 59);
   CHECK(tries <= 75);
 }
