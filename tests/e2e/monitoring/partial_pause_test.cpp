@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "e2e/monitoring/cron_mails.h"
 #include "e2e/once_job.h"
 #include "support/servers/gateway.h"
 #include "support/servers/quorum.h"
@@ -92,6 +93,67 @@ TEST_CASE("--status and --check show a leftover pause until --resume is repeated
     CHECK_EXIT(redlock(quorum, {"--resume", name}).run(), exit_with(0));
   CHECK(!contains(redlock(quorum, {"--status", "job"}).run().out, "pause"));
   CHECK(list_warnings(quorum).empty());
+}
+
+TEST_CASE("the monitor reminds of a missed --resume until it is repeated, with status 0") {
+  Quorum quorum(3);
+  VirtualTime time = remind::time_of(quorum);
+  remind::cron(time, "job", "30 2 7 * *");
+  remind::install_check(time);
+  leave_pause(quorum, "job");
+
+  const remind::Mails mails = remind::mails_at(time, remind::kHour, 0);
+  remind::check_one_mail(mails, {"job: " + leftover_text(quorum)});
+  CHECK(remind::mails_at(time, 13 * remind::kHour, 0) == mails);
+
+  CHECK_EXIT(time.run({"--resume", "job"}), exit_with(0));
+  CHECK(remind::mails_at(time, 26 * remind::kHour, 0) == remind::Mails{});
+}
+
+TEST_CASE("without --remind, a check warns of a missed --pause, and names the server") {
+  Quorum quorum(3);
+  CHECK_EXIT(redlock(quorum, {"job", "true"}).run(), exit_with(0));
+  CHECK_EXIT(redlock(quorum, {"--pause", "1h", "job"}).run(), exit_with(0));
+  quorum[2].command({"FLUSHALL"});
+
+  Run listing = redlock(quorum, {"--history", "--within", "1h"}).start();
+  Run by_name = redlock(quorum, {"--history", "job", "--within", "1h"}).start();
+  Run quiet = redlock(quorum, {"-q", "--history", "--within", "1h"}).start();
+  for (Run* const check : {&listing, &by_name}) {
+    CHECK_EXIT(check->wait(), exit_with(0));
+    CHECK(contains(check->wait().err, "job: a pause is stored on "));
+    CHECK(contains(check->wait().err, " but not on " + quorum[2].name() + "; "));
+  }
+  CHECK_EXIT(quiet.wait(), exit_with(0));
+  CHECK(quiet.wait().out + quiet.wait().err == "");
+}
+
+TEST_CASE("the monitor does not report a pause that is just beginning, in either of its readings") {
+  Quorum quorum(3);
+  for (const char* name : {"first", "second"})
+    CHECK_EXIT(redlock(quorum, {name, "true"}).run(), exit_with(0));
+  leave_pause(quorum, "first");
+
+  // Each reading begins with a SCAN, and reads no job before that has ended on all servers.
+  std::atomic<int> scans = 0;
+  std::atomic<bool> is_changed = false;
+  const Gateway gateway(quorum[0].port(), [&](const Args& command, bool) {
+    const bool begins_second = command[0] == "SCAN" && ++scans == 2;
+    if (begins_second && !wait_until([&] { return is_changed.load(); }))
+      return Gateway::failing_command("ERR the test has timed out");
+    return command;
+  });
+  quorum.set_url(0, gateway.url());
+  Run check = redlock(quorum, {"--history", "--within", "1h"}).start();
+  REQUIRE(wait_until([&] { return scans == 2; }));
+
+  for (const std::size_t i : {0U, 1U})
+    CHECK_EXIT(redlock(quorum[i], {"--pause", "inf", "first"}).run(), exit_with(0));
+  leave_pause(quorum, "second");
+  is_changed = true;
+
+  CHECK_EXIT(check.wait(), exit_with(0));
+  CHECK(check.wait().err == "");
 }
 
 TEST_CASE("--check reports an unfinished search for pauses, and concludes nothing from it") {
