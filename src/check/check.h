@@ -12,9 +12,9 @@
 
 namespace redlock::check {
 
-/// Prints the findings to stdout. Returns the exit status: 0 if no check fails, 69 or 77 without a
-/// quorum, 69 if the only failure is an incomplete check, otherwise 78. Leaves no keys on the
-/// servers.
+/// Prints the findings to stdout. Returns the exit status: 0 if no check fails, 69, 77 or 78
+/// without a quorum, 69 if each failure is an unavailable server or an incomplete check,
+/// otherwise 78. Leaves no keys on the servers.
 int check_servers(const config::Config& config, client::BatchClient& client, Log& log);
 
 /// Queries each address of the host in `url`, which `client` must have queried before as the server

@@ -77,6 +77,8 @@ struct Finding {
   std::string category;
   /// The result and, for a warning or failure, the remedy.
   std::string text;
+  /// A server is unavailable, so the same configuration may pass later.
+  bool is_outage = false;
 };
 
 /// The category for checks that have no result because a request failed.

@@ -354,8 +354,13 @@ TEST_CASE("--check fails for unreachable and duplicate servers") {
   StringList options = quorum.arguments();
   options.push_back("--check");
   const ProcessResult down = redlock(options).run();
-  CHECK_EXIT(down, exit_with(78));
+  CHECK_EXIT(down, exit_with(69));
+  CHECK(contains(down.out, "a running job survives 13.1s without a quorum"));
   CHECK(contains(down.out, quorum[2].name() + "\n  FAIL  reachable    connection refused"));
+
+  // An unavailable server does not hide the wrong configuration of another one.
+  quorum[1].command({"REPLICAOF", "127.0.0.1", std::to_string(quorum[0].port())});
+  CHECK_EXIT(redlock(options).run(), exit_with(78));
   quorum[1].stop();
   CHECK_EXIT(redlock(options).run(), exit_with(69));
 
@@ -386,7 +391,7 @@ TEST_CASE("--check inspects the master and each Sentinel, and counts the replica
   CHECK_EXIT(check(group.url()), exit_with(0));
   group.sentinel(1).kill9();
   const ProcessResult minority = check(group.url(), {"--json"});
-  CHECK_EXIT(minority, exit_with(78));
+  CHECK_EXIT(minority, exit_with(69));
   CHECK(contains(minority.out, "requires a majority of the Sentinels"));
 }
 

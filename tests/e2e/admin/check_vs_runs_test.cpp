@@ -257,7 +257,7 @@ TEST_CASE("--check agrees with runs: servers that refuse connections") {
          site.configure("min-uptime = 0");
          site.monitor_timeout = "1s";
        },
-       78, "connection refused; the other servers still form a quorum"},
+       69, "connection refused; the other servers still form a quorum"},
   };
   for (const SetUp& set_up : set_ups) check_set_up(set_up);
 
@@ -384,7 +384,7 @@ TEST_CASE("--check agrees with runs: Sentinel and replicas") {
          add_sentinel_minority(site);
          site.jobs.resize(1);
        },
-       78, "requires a majority of the Sentinels"},
+       69, "requires a majority of the Sentinels"},
       {"a minority of the Sentinels, for one of three servers",
        [](Site& site) {
          add_sentinel_minority(site);
