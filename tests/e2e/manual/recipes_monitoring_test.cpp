@@ -1,5 +1,6 @@
 // Runs the documented monitoring checks, and evaluates the shipped alert rules on the export.
 #include <doctest/doctest.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <ctime>
@@ -183,7 +184,7 @@ TEST_CASE("monitoring: the README and the guide have the same check") {
         monitoring_command(guide("Monitor the jobs", "--remind 12h")));
 }
 
-TEST_CASE("monitoring: the Nagios plugin reports OK, CRITICAL and UNKNOWN") {
+TEST_CASE("monitoring: the Nagios plugin reports OK, WARNING, CRITICAL and UNKNOWN") {
   SKIP_UNLESS(is_privileged());
   const MonitoringHost host;
   host.sandbox.write("/srv/plugin", recipe("Nagios and Icinga", "CRITICAL: "), 0755);
@@ -194,6 +195,19 @@ TEST_CASE("monitoring: the Nagios plugin reports OK, CRITICAL and UNKNOWN") {
   };
   CHECK_EXIT(host.shell(run_due_earlier() + "healthy true").run(), exit_with(0));
   check_result(plugin.run(), 0, "OK: ");
+
+  // Three servers, of which the last is down.
+  const RedisServer second(host.sandbox.server_at("127.0.0.2"));
+  const std::string configuration = host.sandbox.read("/etc/redlock-run.conf");
+  const std::string more = fmt::format("redis = {}\nredis = redis://127.0.0.3\nquiet = true\n",
+                                       second.url(":" + host.sandbox.password()));
+  host.sandbox.write("/etc/redlock-run.conf", configuration + more);
+  const ProcessResult degraded = plugin.run();
+  check_result(degraded, 1, "WARNING: ");
+  CHECK(lines_of(degraded.out).size() == 1);
+  CHECK(contains(degraded.out, "127.0.0.3:6379: connection refused"));
+  host.sandbox.write("/etc/redlock-run.conf", configuration);
+
   CHECK_EXIT(host.shell(run_due_earlier() + "report false").run(), exit_with(1));
   check_result(plugin.run(), 2, "CRITICAL: report: " + phrase::kOverdueBy);
   check_result(Launch(plugin).env("REDLOCK_RUN_REDIS", "redis://lock-1").run(), 3, "UNKNOWN: ");
