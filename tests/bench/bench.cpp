@@ -1,4 +1,5 @@
 // bench ports COUNT
+// bench delays PORT:MS...
 // bench cost ROUNDS SEED < PEERS
 // bench phases ROUNDS SEED PORT < PEERS
 // bench holding PORT COMMAND [ARG]...
@@ -6,6 +7,7 @@
 // bench stampede PORT SECTION WORK < PEERS
 // bench refusals PORT WORK COMMAND [ARG]...
 // bench once ROUNDS PORT SECTION WORK COMMAND [ARG]...
+// bench busy SECONDS SEED SECTION WORK < PEERS
 //
 // Benchmark driver for scripts/bench, which starts the servers and lists the programs to compare.
 //
@@ -13,9 +15,10 @@
 //   peers       runs the compared programs in shuffled rounds
 //   monitor     records when requests reach the server
 //   contention  runs concurrent contenders for one lock
-//   cost, phases, holding, waiting, once   report sections
-//   floor, floor_tls, pubsub               baseline programs for locking and waiting
-//   stamp, section                         COMMANDs that record timestamps
+//   delays      delays the traffic to servers
+//   cost, phases, holding, waiting, once, busy   report sections
+//   floor, floor_tls, pubsub                     baseline programs for locking and waiting
+//   stamp, section                               COMMANDs that record timestamps
 #include <arpa/inet.h>
 #include <fmt/format.h>
 #include <netinet/in.h>
@@ -26,6 +29,7 @@
 #include <vector>
 
 #include "base/unique_fd.h"
+#include "delays.h"
 #include "reports.h"
 
 namespace redlock::bench {
@@ -58,15 +62,20 @@ std::uint16_t parse_port(const std::string& arg) {
   return static_cast<std::uint16_t>(std::atoi(arg.c_str()));
 }
 
+std::uint32_t parse_seed(const std::string& arg) {
+  return static_cast<std::uint32_t>(std::strtoul(arg.c_str(), nullptr, 10));
+}
+
 Sampling parse_sampling(const std::string& rounds, const std::string& seed) {
-  return {std::atoi(rounds.c_str()),
-          static_cast<std::uint32_t>(std::strtoul(seed.c_str(), nullptr, 10))};
+  return {std::atoi(rounds.c_str()), parse_seed(seed)};
 }
 
 int run(const std::vector<std::string>& args) {
   const std::string part = args.empty() ? "" : args[0];
   if (part == "ports" && args.size() == 2) {
     print_free_ports(std::atoi(args[1].c_str()));
+  } else if (part == "delays" && args.size() > 1) {
+    serve_delays({args.begin() + 1, args.end()});
   } else if (part == "cost" && args.size() == 3) {
     report_cost(read_peers(), parse_sampling(args[1], args[2]));
   } else if (part == "phases" && args.size() == 4) {
@@ -81,6 +90,9 @@ int run(const std::vector<std::string>& args) {
     report_refusals({args.begin() + 3, args.end()}, parse_port(args[1]), args[2]);
   } else if (part == "once" && args.size() > 5) {
     report_once({args.begin() + 5, args.end()}, std::atoi(args[1].c_str()), parse_port(args[2]),
+                args[3], args[4]);
+  } else if (part == "busy" && args.size() == 5) {
+    report_busy(read_peers(), std::chrono::seconds(std::atoi(args[1].c_str())), parse_seed(args[2]),
                 args[3], args[4]);
   } else {
     fatal("invalid arguments; see the usage at the top of bench.cpp");

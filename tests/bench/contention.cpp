@@ -3,7 +3,6 @@
 #include <fcntl.h>
 #include <hiredis/hiredis.h>
 #include <poll.h>
-#include <spawn.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -18,25 +17,6 @@
 
 namespace redlock::bench {
 namespace {
-
-std::vector<Section> read_sections(const std::string& path) {
-  std::vector<Section> sections;
-  std::ifstream file(path, std::ios::binary);
-  for (Section section; file.read(reinterpret_cast<char*>(&section), sizeof section);)
-    sections.push_back(section);
-  std::sort(sections.begin(), sections.end(),
-            [](const Section& a, const Section& b) { return a.began_ns < b.began_ns; });
-  return sections;
-}
-
-void start(const std::vector<std::string>& argv, std::vector<pid_t>& pids) {
-  std::vector<char*> arguments = exec_arguments(argv);
-  pids.push_back(0);
-  if (::posix_spawnp(&pids.back(), argv[0].c_str(), nullptr, nullptr, arguments.data(), environ) !=
-      0) {
-    fatal("cannot run " + argv[0]);
-  }
-}
 
 std::string query_info(std::uint16_t port, const std::string& section) {
   const std::unique_ptr<redisContext, decltype(&redisFree)> context(
@@ -55,6 +35,29 @@ double number_after(const std::string& text, const std::string& key) {
 }
 
 }  // namespace
+
+std::string create_record(const std::string& work) {
+  std::string record = work + "/sections";
+  // A COMMAND that has outlived its killed contender must not write to the new file.
+  ::unlink(record.c_str());
+  std::ofstream(record).close();
+  return record;
+}
+
+std::vector<Section> read_exclusive_sections(const std::string& record,
+                                             const std::string& program) {
+  std::vector<Section> sections;
+  std::ifstream file(record, std::ios::binary);
+  for (Section section; file.read(reinterpret_cast<char*>(&section), sizeof section);)
+    sections.push_back(section);
+  std::ranges::sort(sections, {}, &Section::began_ns);
+
+  const auto overlap = [](const Section& a, const Section& b) { return b.began_ns < a.ended_ns; };
+  if (std::ranges::adjacent_find(sections, overlap) != sections.end()) {
+    fatal(program + " let two COMMANDs run at once");
+  }
+  return sections;
+}
 
 std::vector<double> ContentionResult::gaps() const {
   std::vector<double> gaps;
@@ -76,14 +79,13 @@ double ContentionResult::inversions() const {
 }
 
 ContentionResult run_contention(const ContentionPlan& plan, const std::string& work) {
-  const std::string record = work + "/sections";
-  std::ofstream(record, std::ios::trunc).close();
+  const std::string record = create_record(work);
   std::vector<pid_t> pids;
   const double start_ms = clock_ms();
   for (int i = 0; i < plan.contenders; ++i) {
     std::vector<std::string> argv = plan.argv;
     argv.insert(argv.end(), {record, std::to_string(i), std::to_string(plan.section_ms)});
-    start(argv, pids);
+    pids.push_back(spawn(argv));
     const double due = start_ms + plan.spacing_ms * (i + 1);
     if (clock_ms() < due) ::usleep(static_cast<useconds_t>((due - clock_ms()) * 1e3));
   }
@@ -95,12 +97,10 @@ ContentionResult run_contention(const ContentionPlan& plan, const std::string& w
     }
   }
   const std::chrono::nanoseconds ended = std::chrono::steady_clock::now().time_since_epoch();
-  ContentionResult result{read_sections(record), clock_ms() - start_ms, ended.count()};
+  ContentionResult result{read_exclusive_sections(record, plan.argv[0]), clock_ms() - start_ms,
+                          ended.count()};
   const std::size_t expected = plan.expected_status == 0 ? pids.size() : 0;
   if (result.sections.size() != (plan.once ? 1 : expected)) fatal("wrong number of COMMANDs ran");
-  for (const double gap : result.gaps()) {
-    if (gap < 0) fatal(plan.argv[0] + " let two COMMANDs run at once");
-  }
   return result;
 }
 

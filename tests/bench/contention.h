@@ -14,6 +14,14 @@ struct Section {
   std::int64_t ended_ns = 0;
 };
 
+/// Creates an empty file for section.c in the scratch directory `work`, and returns its path. It
+/// replaces the previous one.
+std::string create_record(const std::string& work);
+
+/// Returns the sections in `record`, sorted by start time. An overlap is fatal, and is attributed
+/// to `program`.
+std::vector<Section> read_exclusive_sections(const std::string& record, const std::string& program);
+
 struct ContentionPlan {
   /// The lock command followed by the section program, whose arguments are appended.
   std::vector<std::string> argv;

@@ -57,6 +57,19 @@ std::vector<char*> exec_arguments(const std::vector<std::string>& argv) {
   return arguments;
 }
 
+pid_t spawn(const std::vector<std::string>& argv) {
+  std::vector<char*> arguments = exec_arguments(argv);
+  pid_t pid = 0;
+  if (::posix_spawnp(&pid, argv[0].c_str(), nullptr, nullptr, arguments.data(), environ) != 0) {
+    fatal("cannot run " + argv[0]);
+  }
+  return pid;
+}
+
+int exit_status(int wait_status) {
+  return WIFEXITED(wait_status) ? WEXITSTATUS(wait_status) : 128 + WTERMSIG(wait_status);
+}
+
 Execution execute(const std::vector<std::string>& argv) {
   std::vector<char*> arguments = exec_arguments(argv);
 
@@ -92,7 +105,7 @@ Execution execute(const std::vector<std::string>& argv) {
   ::lseek(err.get(), 0, SEEK_SET);
   result.out = read_all(reader.get());
   result.err = read_all(err.get());
-  result.status = WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+  result.status = exit_status(status);
   result.cpu_ms = in_ms(usage.ru_utime) + in_ms(usage.ru_stime);
   result.faults = static_cast<double>(usage.ru_minflt + usage.ru_majflt);
   return result;

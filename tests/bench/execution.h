@@ -1,6 +1,8 @@
 // Runs a program once and measures it from before it is spawned until it is reaped.
 #pragma once
 
+#include <sys/types.h>
+
 #include <string>
 #include <vector>
 
@@ -24,6 +26,13 @@ double clock_ms();
 
 /// stdin is /dev/null. Calls fatal() if the program cannot be started.
 Execution execute(const std::vector<std::string>& argv);
+
+/// Starts a program with this process's standard streams. The caller must reap it. Calls fatal() if
+/// the program cannot be started.
+pid_t spawn(const std::vector<std::string>& argv);
+
+/// Converts a status from wait() to the exit status, or 128 + the signal.
+int exit_status(int wait_status);
 
 /// Returns a null-terminated array for exec() that points into `argv`.
 std::vector<char*> exec_arguments(const std::vector<std::string>& argv);

@@ -1,6 +1,7 @@
 // Report sections. Each runs its measurements and prints plain text of at most 100 columns.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <string>
 #include <vector>
@@ -37,6 +38,15 @@ void report_refusals(const std::vector<std::string>& argv, std::uint16_t port,
 /// Cost of a run and of a skip with --once-for, and the time until 10 and 100 waiters have exited
 /// after a success. `argv` starts redlock-run with servers that include the one on `port`.
 void report_once(const std::vector<std::string>& argv, int rounds, std::uint16_t port,
+                 const std::string& section, const std::string& work);
+
+/// Prints one table cell: the number of jobs of 0.1 to 0.2 s that end within `duration`, followed
+/// by " (STATUSxRUNS)" for each exit status other than 0 and the site's expected one. Each of
+/// `sites` has four callers, and all use one lock. The program `section` and its arguments are
+/// appended to their command lines. `work` is a scratch directory.
+///
+/// Overlapping jobs are fatal. SIGINT and SIGTERM end the runs, and then this process.
+void report_busy(const std::vector<Peer>& sites, std::chrono::seconds duration, std::uint32_t seed,
                  const std::string& section, const std::string& work);
 
 }  // namespace redlock::bench
