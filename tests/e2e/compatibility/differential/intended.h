@@ -26,6 +26,14 @@ inline std::vector<Intended> intended_differences() {
            c.allow_new_error("has failed: COMMAND exited with status");
        },
        {.steps = {failure, failure}}},
+      {"--check exits with 69 if its only failure is an unavailable server",
+       [](Comparison& c) {
+         const bool lacks_server = c.scenario.servers == Servers::one_of_three_down;
+         if (lacks_server && c.step.has("--check") && c.old.status == exit_with(78) &&
+             c.now.status == exit_with(69))
+           c.old.status = c.now.status;
+       },
+       {.servers = Servers::one_of_three_down, .steps = {{.settings = {{"--check"}}}}}},
   };
 }
 
