@@ -8,6 +8,7 @@
 --
 -- Images and the section "Contents" are omitted. The metadata must contain `version` and `date`.
 
+-- luacheck: read globals PANDOC_STATE
 local stringify = pandoc.utils.stringify
 
 -- In characters: the text on an 80-column terminal, and the border of one table column.
@@ -39,19 +40,48 @@ local function code_block(block)
   return roff('.IP "" 4\n' .. preformatted(block))
 end
 
--- A reader cannot follow a link in a man page, so the text names the heading and the page.
+-- The headings of each page that has been read, by their anchors.
+local headings = {}
+
+-- An anchor lacks the case and punctuation of its heading, so this reads the page. `file` is empty
+-- for the current one.
+local function find_heading(file, anchor)
+  local input = PANDOC_STATE.input_files[1]
+  local path = file == '' and input or pandoc.path.join({pandoc.path.directory(input), file})
+  if not headings[path] then
+    local source = assert(io.open(path))
+    headings[path] = {}
+    for _, block in ipairs(pandoc.read(source:read('a'), 'gfm').blocks) do
+      if block.tag == 'Header' then headings[path][block.identifier] = block end
+    end
+    source:close()
+  end
+  return assert(headings[path][anchor], 'no such heading: ' .. file .. '#' .. anchor)
+end
+
+local function is_long_option(inline)
+  return inline.tag == 'Code' and inline.text:match('^%-%-')
+end
+
+-- A reader cannot follow a link in a man page, so the text names its page, and its heading or
+-- option.
 local function link(element)
   local file, anchor = element.target:match('^([^#]*)#?(.*)')
   local name, section = file:match('^(.+)%.(%d)%.md$')
   if file ~= '' and not name then return element.content end
 
-  local page = name and pandoc.List({pandoc.Code(name), pandoc.Str('(' .. section .. ')')})
-  local heading = anchor:gsub('%-', ' '):gsub('^%l', string.upper)
-  local target = anchor == '' and page or pandoc.List({pandoc.Str('"' .. heading .. '"')})
-  if anchor ~= '' and page then target = target .. {pandoc.Str(' in ')} .. page end
-
   local text = stringify(element.content)
-  if text == heading or text == stringify(target) then return target end
+  local page = name and pandoc.List({pandoc.Code(name), pandoc.Str('(' .. section .. ')')})
+  local target = page
+  if anchor ~= '' then
+    local heading = find_heading(file, anchor)
+    local option = heading.content:find_if(is_long_option)
+    target = pandoc.List({option or pandoc.Str('"' .. stringify(heading) .. '"')})
+    if page then target = target .. {pandoc.Str(' in ')} .. page end
+    if text == stringify(heading) and not option then return target end
+  end
+
+  if text == stringify(target) then return target end
   return element.content .. {pandoc.Str(' (see ')} .. target .. {pandoc.Str(')')}
 end
 
