@@ -145,7 +145,7 @@ function(rr_add_layer name)
   # A precompiled header hides missing includes, so use it only in a unity build, which does that too.
   if(CMAKE_UNITY_BUILD AND name STREQUAL "base")
     target_precompile_headers(rr_base PRIVATE <fmt/format.h> <algorithm> <array> <charconv> <chrono> <deque>
-      <functional> <map> <memory> <optional> <set> <span> <string> <variant> <vector>)
+      <expected> <functional> <map> <memory> <optional> <set> <span> <string> <variant> <vector>)
   elseif(CMAKE_UNITY_BUILD)
     target_precompile_headers(rr_${name} REUSE_FROM rr_base)
   endif()

@@ -148,7 +148,7 @@ Result<std::string> read_small_file(const std::string& path, std::size_t max_byt
 
 Result<std::string> read_text_file(const std::string& path, std::size_t max_bytes) {
   const Result<std::string> content = read_small_file(path, max_bytes);
-  if (!content.ok()) return content.error();
+  if (!content) return content.error();
 
   std::string_view rest = content.value();
   if (rest.contains('\0')) return Error{"the file is binary or UTF-16; save it as UTF-8"};
@@ -175,7 +175,7 @@ Result<LibraryFile> prepare_library_file(const std::string& path) {
   if (!S_ISFIFO(file.st_mode)) return Error{"not a regular file or pipe"};
 
   const Result<std::string> content = read_small_file(path, kMaxLibraryFileBytes);
-  if (!content.ok()) return content.error();
+  if (!content) return content.error();
 
   UniqueFd copy(::memfd_create("pipe", MFD_CLOEXEC));
   if (!copy) return Error{std::strerror(errno)};
@@ -190,7 +190,7 @@ Result<LibraryFile> prepare_library_file(const std::string& path) {
 std::string read_error(const std::string& path) {
   if (!is_regular_file(path)) return "";
   const Result<std::string> content = read_small_file(path, kMaxLibraryFileBytes);
-  return content.ok() ? "" : content.error().message;
+  return content ? "" : content.error().message;
 }
 
 bool is_pipe(const std::string& path) {

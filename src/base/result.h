@@ -2,9 +2,8 @@
 // RR_ASSERT for bugs.
 #pragma once
 
+#include <expected>
 #include <string>
-#include <utility>
-#include <variant>
 
 #include "base/assert.h"
 
@@ -15,37 +14,17 @@ struct Error {
   std::string message;
   /// A retry may succeed.
   bool transient = false;
+
+  /// Lets a function that returns a Result return an Error without std::unexpected.
+  template <class T>
+  operator std::expected<T, Error>() const {  // NOLINT(google-explicit-constructor)
+    return std::unexpected(*this);
+  }
 };
 
-/// Holds a T or an Error. Accessing the wrong alternative fails an assertion.
+/// Holds a T or an Error. Accessing the wrong one ends the program with status 70: value() throws
+/// an exception that main() reports, and the other accessors fail an assertion of the library.
 template <class T>
-class [[nodiscard]] Result {
- public:
-  Result(T value) : content_(std::move(value)) {}      // NOLINT(google-explicit-constructor)
-  Result(Error error) : content_(std::move(error)) {}  // NOLINT(google-explicit-constructor)
-
-  bool ok() const { return std::holds_alternative<T>(content_); }
-  explicit operator bool() const { return ok(); }
-
-  T& value() & {
-    RR_ASSERT(ok());
-    return std::get<T>(content_);
-  }
-  const T& value() const& {
-    RR_ASSERT(ok());
-    return std::get<T>(content_);
-  }
-  T&& value() && {
-    RR_ASSERT(ok());
-    return std::get<T>(std::move(content_));
-  }
-  const Error& error() const {
-    RR_ASSERT(!ok());
-    return std::get<Error>(content_);
-  }
-
- private:
-  std::variant<T, Error> content_;
-};
+using Result = std::expected<T, Error>;
 
 }  // namespace redlock

@@ -32,7 +32,7 @@ struct ConfigLine {
 std::vector<ConfigLine> read_config(const std::string& path) {
   const std::string shown = printable(path);
   const Result<std::string> content = read_text_file(path, kMaxFileSize);
-  if (!content.ok())
+  if (!content)
     fail(fmt::format("cannot read {}: {}", shown, content.error().message), config::kExitConfig);
 
   std::string_view rest = content.value();

@@ -28,7 +28,8 @@ T value_or_fail(Result<T> result) {
 /// Whether `text` is what remains of a cron expression without quotes: its minute field, or the
 /// file name that the shell has substituted for a `*`.
 bool is_first_cron_field(const std::string& text) {
-  return schedule::parse_schedule(text + " * * * *").ok() || ::access(text.c_str(), F_OK) == 0;
+  return schedule::parse_schedule(text + " * * * *").has_value() ||
+         ::access(text.c_str(), F_OK) == 0;
 }
 
 /// Rejects `zone`, which is part of a calendar expression, if it is not the name of a zone file.

@@ -23,7 +23,7 @@ bool is_schedule(const std::string& text) {
   if (!parsed) return false;
   const std::string& zone = parsed.value().zone;
   return zone.empty() || schedule::is_utc_name(zone) ||
-         schedule::read_zone_file(schedule::zone_path(zone)).ok();
+         schedule::read_zone_file(schedule::zone_path(zone)).has_value();
 }
 
 }  // namespace

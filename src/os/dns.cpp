@@ -86,7 +86,7 @@ std::optional<Result<Addresses>> resolve_with_getent(const std::string& host, st
 
 BuiltIn configured_services() {
   const Result<std::string> file = read_small_file("/etc/nsswitch.conf", kMaxTextSize);
-  return built_in_services(file.ok() ? file.value() : "");
+  return built_in_services(file.value_or(""));
 }
 
 }  // namespace
@@ -125,14 +125,14 @@ Result<Addresses> find_addresses(const std::string& host, std::uint16_t port) {
   if (!known.services.empty()) {
     ::__nss_configure_lookup("hosts", known.services.c_str());
     Result<Addresses> found = resolve_with_libc(host, port);
-    if (found.ok() || known.all) return found;
+    if (found || known.all) return found;
     if (found.error().transient) dns_failure = found.error();
   }
 
   // Ask getent(1) for the other services, which are shared libraries that a static build cannot
   // load. It reports no cause of a failure, so prefer the error from DNS.
   if (auto found = resolve_with_getent(host, port)) {
-    if (!found->ok() && dns_failure) return *dns_failure;
+    if (!found->has_value() && dns_failure) return *dns_failure;
     return *found;
   }
 
@@ -144,7 +144,7 @@ Addresses find_in_hosts_file(const std::string& host, std::uint16_t port) {
   if (!is_static_build() || !configured_services().services.starts_with("files")) return {};
   ::__nss_configure_lookup("hosts", "files");
   const Result<Addresses> found = resolve_with_libc(host, port);
-  return found.ok() ? found.value() : Addresses();
+  return found.value_or(Addresses());
 }
 
 }  // namespace redlock::os

@@ -23,7 +23,7 @@ namespace {
 std::string read_or_empty(const std::string& path) {
   constexpr std::size_t kMaxBytes = std::size_t{16} << 20U;
   const Result<std::string> text = read_small_file(path, kMaxBytes);
-  return text.ok() ? text.value() : std::string();
+  return text.value_or("");
 }
 
 /// One line of /proc/self/mountinfo.

@@ -180,7 +180,7 @@ std::string update(const std::string& path, WriteMode mode, const ContentBuilder
   if (mode == WriteMode::exclusive)
     return errno_text(write_and_rename(target.path, build_content("")));
   const Result<std::string> before = read_small_file(target.path, kMaxSharedFileSize);
-  if (!before.ok()) return "cannot read its current content: " + before.error().message;
+  if (!before) return "cannot read its current content: " + before.error().message;
   return errno_text(write_and_rename(target.path, build_content(before.value())));
 }
 

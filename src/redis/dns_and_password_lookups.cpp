@@ -99,7 +99,7 @@ constexpr char kTransientTag = '?';
 
 std::string find(const std::string& host, std::uint16_t port) {
   const Result<std::vector<os::Address>> found = os::find_addresses(host, port);
-  if (!found.ok()) {
+  if (!found) {
     const char tag = found.error().transient ? kTransientTag : kErrorTag;
     return tag + found.error().message;
   }
@@ -189,7 +189,7 @@ std::string fetch(const PasswordSource& source, const os::InheritedSignals& sign
   if (::chdir(source.directory.c_str()) != 0 && current_directory().empty()) os::detach_cwd();
 
   const Result<std::string> password = read_password(source);
-  if (!password.ok()) return kErrorTag + password.error().message;
+  if (!password) return kErrorTag + password.error().message;
   return kSuccessTag + password.value();
 }
 
@@ -249,7 +249,7 @@ void SharedLookup<T>::finish(const Result<T>& result) {
   running_.reset();
   alarm_.set(TimePoint::never());
 
-  if (result.ok()) {
+  if (result) {
     last_ = result.value();
     const TimePoint now = os::EventLoop::now();
     const Duration elapsed = now - started_at_;

@@ -31,7 +31,7 @@ std::string describe_exit(int status) {
 Result<std::string> from_file(const std::string& name) {
   const std::string shown = printable(name);
   const Result<std::string> text = read_small_file(name, kMaxPasswordBytes);
-  if (!text.ok()) {
+  if (!text) {
     return Error{fmt::format("the password file {}: {}", shown, text.error().message)};
   }
   if (text.value().empty()) return Error{fmt::format("the password file {} is empty", shown)};

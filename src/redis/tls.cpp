@@ -55,11 +55,11 @@ std::optional<Error> load_pem(std::string_view what, const std::string& path,
                               std::string_view remedy, Load load) {
   ::ERR_clear_error();
   const Result<LibraryFile> file = prepare_library_file(path);
-  if (file.ok() && load(file.value().name.c_str()) == 1) return std::nullopt;
+  if (file && load(file.value().name.c_str()) == 1) return std::nullopt;
 
   const unsigned long error = ::ERR_peek_error();
   // Read the file again, because OpenSSL takes a read error for the end of the file.
-  std::string reason = file.ok() ? read_error(path) : file.error().message;
+  std::string reason = file ? read_error(path) : file.error().message;
   if (reason.empty()) {
     reason = openssl_error_text(error);
     if (!ERR_SYSTEM_ERROR(error)) reason.append("; ").append(remedy);
@@ -507,7 +507,7 @@ Result<std::unique_ptr<Tls>> Tls::open(TlsOptions options) {
                      nullptr);
 
   Result<TrustStore> trust = TrustStore::open(options);
-  if (!trust.ok()) return trust.error();
+  if (!trust) return trust.error();
 
   // Make the paths absolute, because the files may be reloaded after a change of directory.
   for (std::string* path : {&options.certificate, &options.key}) {

@@ -36,7 +36,7 @@ RunResult configuration_error(const std::string& message, Log& log) {
 
 StepResult load_tls(const config::Config& config, ProcessContext& context, Log& log) {
   auto tls = config.servers.open_tls();
-  if (!tls.ok()) return configuration_error(tls.error().message, log);
+  if (!tls) return configuration_error(tls.error().message, log);
   context.tls = std::move(tls).value();
   return std::nullopt;
 }
@@ -46,7 +46,7 @@ StepResult create_cgroup(const config::Config& config, ProcessContext& context, 
   const std::string& parent = config.tree.cgroup;
   if (parent == "off") return std::nullopt;
   auto cgroup = parent == "auto" ? os::create_in_own_cgroup() : os::Cgroup::create_in(parent);
-  if (cgroup.ok()) {
+  if (cgroup) {
     context.cgroup = std::move(cgroup).value();
     log.info("running COMMAND in cgroup '" + context.cgroup->path() + "'");
   } else if (parent == "auto") {

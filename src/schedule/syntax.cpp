@@ -29,7 +29,7 @@ Result<ParsedSchedule> parse_schedule(std::string_view text) {
 }
 
 bool is_period_keyword(std::string_view text) {
-  return text.starts_with('@') ? parse_cron(text).ok() : is_calendar_keyword(text);
+  return text.starts_with('@') ? parse_cron(text).has_value() : is_calendar_keyword(text);
 }
 
 Comparison compare_schedules(std::string_view a, std::string_view b) {

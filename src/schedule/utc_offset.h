@@ -1,4 +1,8 @@
 // Converts an instant to the offset of local time in a zone.
+//
+// The offsets come from the C library. std::chrono's time zones take five times the instructions of
+// a whole start to load, do not accept POSIX TZ strings, and use UTC without an error if
+// /etc/localtime is a copy instead of a link.
 #pragma once
 
 #include <functional>

@@ -160,7 +160,7 @@ LockKey key_in_cluster(const LockKey& key) {
 
 std::optional<std::string> name_of(std::string_view key, std::string_view prefix) {
   std::optional<std::string> name = unchecked_name_of(key, prefix);
-  if (name && !make_lock_key(prefix, LockName(*name)).ok()) name.reset();
+  if (name && !make_lock_key(prefix, LockName(*name))) name.reset();
   return name;
 }
 

@@ -70,7 +70,7 @@ class ReplyBuilder {
 
 void fuzz_url(std::string_view text) {
   const Result<redis::Url> url = redis::parse_url(text);
-  if (!url.ok()) {
+  if (!url.has_value()) {
     RR_ASSERT(is_printable(url.error().message));
     return;
   }
@@ -91,7 +91,7 @@ void fuzz_password_redaction(std::string_view text) {
   const std::string url = "redis://" + std::string(text.substr(0, middle)) + ":" + secret + "@" +
                           std::string(text.substr(middle));
   const Result<redis::Url> read = redis::parse_url(url);
-  const std::string shown = read.ok() ? read.value().display() : read.error().message;
+  const std::string shown = read.has_value() ? read.value().display() : read.error().message;
   // The host follows the last @.
   const bool in_host = text.substr(middle).find('@') == std::string_view::npos &&
                        text.substr(0, middle).find_first_of("/?#") == std::string_view::npos;
@@ -131,7 +131,7 @@ void fuzz_schedule(std::string_view text) {
 
   const std::string canonical = schedule::canonical_text(expression);
   const Result<schedule::ParsedSchedule> stored = schedule::parse_schedule(canonical);
-  RR_ASSERT(stored.ok() && canonical.size() <= schedule::kMaxCanonicalTextBytes);
+  RR_ASSERT(stored.has_value() && canonical.size() <= schedule::kMaxCanonicalTextBytes);
   schedule::Expression copy = stored.value().expression;
   copy.dst_rule = expression.dst_rule;
   RR_ASSERT(copy.has_same_times(expression) && schedule::canonical_text(copy) == canonical);
@@ -140,7 +140,8 @@ void fuzz_schedule(std::string_view text) {
   RR_ASSERT(same.id == current.id && same.next_due == current.next_due);
 
   if (const auto found = schedule::find_either_day_time(expression, zone, now))
-    RR_ASSERT(found->due > current.due && schedule::parse_schedule(found->portable_text).ok());
+    RR_ASSERT(found->due > current.due &&
+              schedule::parse_schedule(found->portable_text).has_value());
 }
 
 void fuzz_posix_tz(std::string_view text) {

@@ -78,7 +78,7 @@ class CronGenerator {
 void compare_with_croniter(const CronSample& sample, std::int64_t first, std::int64_t second) {
   INFO(sample.text, " after ", sample.start);
   const Result<schedule::Expression> cron = schedule::parse_cron(sample.text);
-  CHECK(cron.ok() == (first != 0));
+  CHECK(cron.has_value() == (first != 0));
   if (!cron || first == 0) return;
   const auto civil = [](std::int64_t time) {
     return schedule::CivilTime(std::chrono::seconds(time));

@@ -105,7 +105,7 @@ class NodeDriver {
   NodeDriver(const std::string& url, Options options) {
     ::signal(SIGPIPE, SIG_IGN);
     auto parsed = redis::parse_url(url);
-    REQUIRE(parsed.ok());
+    REQUIRE(parsed.has_value());
     parsed.value().password_changes = options.password_changes;
     identity_.key = LockKey(options.key);
     identity_.slots = {identity_.key};

@@ -2,6 +2,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include <exception>
 #include <memory>
 #include <string>
 #include <type_traits>
@@ -50,33 +51,23 @@ TEST_CASE("strong types keep their value and its order") {
   CHECK(LockName(std::string("a\0b", 3)).get().size() == 3);
 }
 
-TEST_CASE("a result holds its value or its error") {
-  Result<int> good = 7;
-  CHECK(good.ok());
-  CHECK(static_cast<bool>(good));
-  CHECK(good.value() == 7);
-  good.value() = 8;
-  CHECK(std::as_const(good).value() == 8);
-
-  const Result<int> bad = Error{"no such file"};
-  CHECK(!bad.ok());
-  CHECK(!static_cast<bool>(bad));
-  CHECK(bad.error().message == "no such file");
+TEST_CASE("an error converts to a result of any type") {
+  const Error error{"no such file", /*transient=*/true};
+  const Result<bool> flag = error;
+  CHECK(flag.error().message == "no such file");
+  const Result<std::unique_ptr<int>> pointer = error;
+  CHECK(pointer.error().transient);
 }
 
-TEST_CASE("a move-only value can be moved out of a result") {
-  Result<std::unique_ptr<int>> result = std::make_unique<int>(3);
-  const std::unique_ptr<int> taken = std::move(result).value();
-  REQUIRE(taken != nullptr);
-  CHECK(*taken == 3);
-}
+TEST_CASE("accessing the wrong alternative of a result is an internal error") {
+  // main() reports an exception with status 70.
+  CHECK_THROWS_AS(static_cast<void>(Result<int>(Error{"x"}).value()), std::exception);
 
-TEST_CASE("accessing the wrong alternative of a result terminates the process") {
   const std::string bug = "exit 70";
   test::in_child(
       [] {
         discard_stderr();
-        static_cast<void>(Result<int>(Error{"x"}).value());
+        static_cast<void>(*Result<int>(Error{"x"}));
       },
       bug);
   test::in_child(

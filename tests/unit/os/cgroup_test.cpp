@@ -72,11 +72,11 @@ TEST_CASE("descendant cgroups are removed, except those in use and their ancesto
 TEST_CASE("a missing or non-cgroup2 directory is rejected with a remedy") {
   const test::TempDir dir;
   const auto missing = Cgroup::create_in(dir.file("none"));
-  REQUIRE(!missing.ok());
+  REQUIRE(!missing.has_value());
   CHECK(missing.error().message.contains("No such file"));
   CHECK(missing.error().message.contains("specify a writable"));
   const auto plain = Cgroup::create_in(dir.path());
-  REQUIRE(!plain.ok());
+  REQUIRE(!plain.has_value());
   CHECK(plain.error().message.contains("not a cgroup v2 directory; specify"));
 }
 

@@ -14,14 +14,14 @@ using namespace std::string_literals;
 Url good(const std::string& text) {
   CAPTURE(text);
   const auto url = parse_url(text);
-  REQUIRE_MESSAGE(url.ok(), url.error().message);
+  REQUIRE_MESSAGE(url.has_value(), url.error().message);
   return url.value();
 }
 
 std::string parse_error(const std::string& text) {
   CAPTURE(text);
   const auto url = parse_url(text);
-  REQUIRE(!url.ok());
+  REQUIRE(!url.has_value());
   return url.error().message;
 }
 

@@ -21,7 +21,7 @@ using Pairs = std::vector<std::pair<std::string, std::string>>;
 
 ParsedSchedule parsed(const std::string& text) {
   Result<ParsedSchedule> result = parse_schedule(text);
-  REQUIRE_MESSAGE(result.ok(), text, ": ", result.error().message);
+  REQUIRE_MESSAGE(result.has_value(), text, ": ", result.error().message);
   return std::move(result).value();
 }
 
@@ -128,7 +128,7 @@ TEST_CASE("a calendar error names the part, the cause and the remedy") {
                                 {"\x1b:00", "hour '\\x1"},
                                 {"1-5 2 * *", "has no day of week field"}}) {
     const Result<ParsedSchedule> result = parse_schedule(pair.first);
-    REQUIRE_FALSE_MESSAGE(result.ok(), pair.first);
+    REQUIRE_FALSE_MESSAGE(result.has_value(), pair.first);
     CHECK_MESSAGE(test::contains(result.error().message, pair.second), result.error().message);
   }
 }

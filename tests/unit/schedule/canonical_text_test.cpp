@@ -26,7 +26,7 @@ void check_text_round_trip(const Expression& cron) {
   REQUIRE(text.size() <= kMaxCanonicalTextBytes);
   REQUIRE(text.find_first_not_of("0123456789*,-/ ") == std::string::npos);
   const Result<Expression> copy = parse_cron(text);
-  REQUIRE(copy.ok());
+  REQUIRE(copy.has_value());
   REQUIRE(copy.value().has_same_times(cron));
   REQUIRE(canonical_text(copy.value()) == text);
   if (!cron.matches_every_hour()) REQUIRE(copy.value().has_fixed_time() == cron.has_fixed_time());

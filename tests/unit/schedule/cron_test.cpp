@@ -16,7 +16,7 @@ namespace {
 void check_matches(const std::string& text, const std::vector<std::string>& expected) {
   CAPTURE(text);
   const Result<Expression> cron = parse_cron(text);
-  REQUIRE_MESSAGE(cron.ok(), cron.error().message);
+  REQUIRE_MESSAGE(cron.has_value(), cron.error().message);
   CivilTime time(std::chrono::seconds(test::parse_utc("2026-12-25T12:00")));
   for (const std::string& match : expected) {
     time = cron.value().next(time);
@@ -29,7 +29,7 @@ void check_matches(const std::string& text, const std::vector<std::string>& expe
 void check_cron_error(const std::string& text, const std::string& expected) {
   CAPTURE(text);
   const Result<ParsedSchedule> cron = parse_schedule(text);
-  REQUIRE_FALSE(cron.ok());
+  REQUIRE_FALSE(cron.has_value());
   CHECK_MESSAGE(test::contains(cron.error().message, expected), cron.error().message);
 }
 

@@ -26,7 +26,7 @@ constexpr std::int64_t kOneDay = 24 * kOneHour;
 
 UtcOffset required_zone(const std::string& name) {
   const Result<UtcOffset> zone = time_zone(name.c_str(), nullptr);
-  REQUIRE_MESSAGE(zone.ok(), zone.error().message);
+  REQUIRE_MESSAGE(zone.has_value(), zone.error().message);
   return zone.value();
 }
 

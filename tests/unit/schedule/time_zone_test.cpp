@@ -38,7 +38,7 @@ class ZoneEnvironment {
 
 std::int64_t july_offset(const char* cron_tz, const char* tz = nullptr) {
   const Result<UtcOffset> zone = time_zone(cron_tz, tz);
-  REQUIRE_MESSAGE(zone.ok(), zone.error().message);
+  REQUIRE_MESSAGE(zone.has_value(), zone.error().message);
   return zone.value()(from_unix(test::parse_utc("2024-07-01T00:00"))).count();
 }
 
@@ -71,7 +71,7 @@ TEST_CASE("UTC and POSIX TZ strings work without tzdata") {
   CHECK(july_offset("<-02>2<-01>,M3.5.0/-1,M10.5.0/0") == -3600);
   CHECK(july_offset("AAA+3BBB1:00:00,J60/26,300") == -3600);
   CHECK(july_offset("EST5EDT") == -14400);
-  CHECK_FALSE(time_zone("Europe/Berlin", nullptr).ok());
+  CHECK_FALSE(time_zone("Europe/Berlin", nullptr).has_value());
 }
 
 TEST_CASE("an unknown zone is an error that names the variable") {
@@ -81,7 +81,7 @@ TEST_CASE("an unknown zone is an error that names the variable") {
         "CET-1CEST,J1,J99x", "/dev/null"}) {
     CAPTURE(name);
     const Result<UtcOffset> zone = time_zone(name.c_str(), "UTC");
-    REQUIRE_FALSE(zone.ok());
+    REQUIRE_FALSE(zone.has_value());
     CHECK(test::contains(zone.error().message, "unknown time zone '" + name + "' in CRON_TZ"));
     CHECK(test::contains(time_zone(nullptr, name.c_str()).error().message, "' in TZ"));
   }

@@ -122,7 +122,7 @@ TEST_CASE("a stored zone cannot name a file outside of tzdata") {
   for (const char* name : {"/etc/localtime", ":/etc/localtime", ":Europe/Berlin", "localtime",
                            "../zoneinfo/Europe/Berlin", "Europe", "Mars/Olympus", ""}) {
     CAPTURE(std::string(name));
-    CHECK_FALSE(shared_zone(name).ok());
+    CHECK_FALSE(shared_zone(name).has_value());
   }
 }
 

@@ -19,7 +19,7 @@ std::string fence_of(const std::string& key) {
 }
 
 bool refused(const std::string& prefix, const std::string& name) {
-  return !make_lock_key(prefix, LockName(name)).ok();
+  return !make_lock_key(prefix, LockName(name)).has_value();
 }
 
 TEST_CASE("the key is prefix and name, byte for byte") {

@@ -87,7 +87,7 @@ TEST_CASE("accepted names share no key, and each key leads back to its job") {
 
 TEST_CASE("a name is refused only if it extends the name of another job") {
   const auto is_accepted = [](const char* prefix, const char* name) {
-    return make_lock_key(prefix, LockName(name)).ok();
+    return make_lock_key(prefix, LockName(name)).has_value();
   };
   CHECK(!is_accepted("lock:", "{t}:archive/57"));
   CHECK(!is_accepted("lock:", "{t}:pause{t}"));
