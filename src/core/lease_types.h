@@ -108,7 +108,8 @@ struct ClockJumped {
 };
 /// Renew ahead of schedule.
 struct RenewNow {};
-/// This process is about to be stopped: roll back the attempt within `limit` and wait for TryAgain.
+/// This process is about to be suspended: roll back the attempt within `limit` and wait for
+/// TryAgain.
 struct Suspend {
   Duration limit;
 };
@@ -162,7 +163,7 @@ struct Released {
   bool recorded = true;  ///< a quorum has stored the result of the occurrence, if there is one
 };
 
-/// The rollback after a Suspend has finished, so this process may be stopped.
+/// The rollback after a Suspend has finished, so this process may be suspended.
 struct Suspended {};
 
 using LeaseEffect =

@@ -19,7 +19,7 @@ struct RunConfig {
 using RunInput =
     std::variant<Begin, ServerLink, ServerReply, Notified, ClockJumped, Started, ExecFailed,
                  StartDeclined, StartFailed, CommandEnded, ProcessesEnded, StopDeadlineReached,
-                 MaxRunReached, Survivors, KeeperStarted, GuardDied, CommandStopped,
+                 MaxRunReached, Survivors, KeeperStarted, GuardDied, CommandSuspended,
                  CommandContinued, Resumed, SignalArrived, Tick>;
 
 /// The caller performs the alternatives from Send to Finish; the others report what has happened.

@@ -1,7 +1,7 @@
 // The steps by which the guard stops the processes of a run: stop signal, grace period, and rounds
 // of SIGKILL until none is left. core/deadlines.h computes the times. There is no I/O here:
 // guard/enforcer.h supplies the inputs and performs the effects. The sequence is independent of the
-// runner: if that hangs, is stopped or dies, the last published deadlines are still enforced.
+// runner: if that hangs, is suspended or dies, the last published deadlines are still enforced.
 //
 // "Tree" means all descendants of the guard; os/process_tree.h defines its leftover processes.
 #pragma once

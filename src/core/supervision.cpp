@@ -146,7 +146,7 @@ void Supervision::on(const StartDeclined&) {
   state_ = State::waiting;
   lost_ = false;
   guard_killed_ = false;
-  command_stopped_ = false;
+  command_suspended_ = false;
   effects_.emplace_back(TryAgain{});
 }
 
@@ -343,15 +343,15 @@ TimePoint Supervision::wakeup() const {
 
 // --- signals and job control ---------------------------------------------------------------------
 
-void Supervision::on(const CommandStopped& stopped) {
-  command_stopped_ = true;
-  // Stop the runner too if they share the terminal. Otherwise the terminal has not stopped COMMAND,
-  // and no shell is waiting.
-  if (config_.shares_terminal) after_renewal(Pending::Action::suspend, stopped.signal);
+void Supervision::on(const CommandSuspended& suspended) {
+  command_suspended_ = true;
+  // Suspend the runner too if they share the terminal. Otherwise the terminal has not suspended
+  // COMMAND, and no shell is waiting.
+  if (config_.shares_terminal) after_renewal(Pending::Action::suspend, suspended.signal);
 }
 
 void Supervision::on(const CommandContinued&) {
-  command_stopped_ = false;
+  command_suspended_ = false;
   pending_ = {};
 }
 
@@ -392,8 +392,8 @@ void Supervision::perform_pending() {
       effects_.emplace_back(SuspendSelf{pending.signal});
       break;
     case Pending::Action::resume: {
-      const bool was_stopped = std::exchange(session_stopped_, false);
-      effects_.emplace_back(Forward{SIGCONT, was_stopped ? Recipient::session : Recipient::main});
+      const bool is_session = std::exchange(session_suspended_, false);
+      effects_.emplace_back(Forward{SIGCONT, is_session ? Recipient::session : Recipient::main});
       break;
     }
   }
@@ -436,9 +436,9 @@ void Supervision::on_signal_while_waiting(int signal) {
   }
 }
 
-/// Renews the lease, as we may have been stopped, then continues COMMAND unless the shell has.
+/// Renews the lease, as we may have been suspended, then continues COMMAND unless the shell has.
 void Supervision::handle_sigcont(const SignalArrived& signal) {
-  if (command_stopped_ && !signal.from_kernel && !signal.from_tree) {
+  if (command_suspended_ && !signal.from_kernel && !signal.from_tree) {
     after_renewal(Pending::Action::resume, 0);
   } else if (state_ == State::running) {
     effects_.emplace_back(RenewNow{});
@@ -473,9 +473,9 @@ void Supervision::forward_signal(const SignalArrived& signal) {
       // In its own process group COMMAND is not subject to terminal job control, so forward only a
       // SIGTSTP sent by a process.
       if (!config_.shares_terminal && signal.from_kernel) break;
-      session_stopped_ = signal.from_kernel && started_;
-      effects_.emplace_back(session_stopped_ ? Forward{SIGSTOP, Recipient::session}
-                                             : Forward{SIGTSTP, Recipient::main});
+      session_suspended_ = signal.from_kernel && started_;
+      effects_.emplace_back(session_suspended_ ? Forward{SIGSTOP, Recipient::session}
+                                               : Forward{SIGTSTP, Recipient::main});
       break;
     case SIGTTIN:
     case SIGTTOU:
@@ -501,7 +501,7 @@ void Supervision::forward_termination(int signal) {
     effects_.emplace_back(StopTree{requested_kill_at_});
     to = Recipient::all;
   }
-  // The whole session is continued, because COMMAND may wait for children that are stopped.
+  // The whole session is continued, because COMMAND may wait for children that are suspended.
   if (config_.forwards_to_main) to = Recipient::main_then_continue;
   effects_.emplace_back(Forward{signal, to});
 }

@@ -95,8 +95,8 @@ struct Survivors {
 struct KeeperStarted {};
 /// The guard exited without reporting the end of the processes.
 struct GuardDied {};
-/// COMMAND was stopped by TSTP, TTIN, TTOU or STOP.
-struct CommandStopped {
+/// COMMAND was suspended by TSTP, TTIN, TTOU or STOP.
+struct CommandSuspended {
   int signal = 0;
 };
 struct CommandContinued {};
@@ -106,7 +106,7 @@ struct Resumed {};
 using SupervisionInput =
     std::variant<Granted, Extended, Lost, GaveUp, Released, Suspended, Started, ExecFailed,
                  StartDeclined, StartFailed, CommandEnded, ProcessesEnded, StopDeadlineReached,
-                 MaxRunReached, Survivors, KeeperStarted, GuardDied, CommandStopped,
+                 MaxRunReached, Survivors, KeeperStarted, GuardDied, CommandSuspended,
                  CommandContinued, Resumed, SignalArrived, Tick>;
 
 // Effects.
@@ -140,13 +140,14 @@ struct StartKeeper {};
 /// The run ends beside survivors, and its lock is left to expire.
 struct LeaveSurvivors {};
 /// Kill the guard, which has failed: it is still blocked between fork and exec at the stop deadline
-/// (a hung file system), or the tree has outlived the kill deadline (the guard was stopped). This
+/// (a hung file system), or the tree has outlived the kill deadline (the guard was suspended). This
 /// also kills COMMAND, unless that is blocked in the kernel; the runner inherits the rest.
 struct KillGuard {};
 /// The guard has died, so the runner kills the tree itself, until ProcessesEnded or Survivors.
 struct KillTree {};
-/// Stop the runner with `signal`, because COMMAND has stopped or the runner got SIGTSTP; the shell
-/// then regains the terminal. Once the runner continues, the caller must pass Resumed to step().
+/// Suspend the runner with `signal`, because COMMAND is suspended or the runner got SIGTSTP; the
+/// shell then regains the terminal. Once the runner continues, the caller must pass Resumed to
+/// step().
 struct SuspendSelf {
   int signal = 0;
 };
@@ -203,7 +204,7 @@ class Supervision {
   void on(const Survivors& survivors);
   void on(const KeeperStarted&);
   void on(const GuardDied&);
-  void on(const CommandStopped& stopped);
+  void on(const CommandSuspended& suspended);
   void on(const CommandContinued&);
   void on(const Resumed&);
   void on(const SignalArrived& signal);
@@ -213,7 +214,7 @@ class Supervision {
   struct Pending {
     enum class Action {
       none,
-      suspend,  ///< stop the runner with `signal`
+      suspend,  ///< suspend the runner with `signal`
       resume,   ///< continue COMMAND
     };
     Action action = Action::none;
@@ -279,10 +280,10 @@ class Supervision {
 
   // Signals and job control.
   ReceivedSignals signals_;
-  bool command_stopped_ = false;  ///< between CommandStopped and CommandContinued
+  bool command_suspended_ = false;  ///< between CommandSuspended and CommandContinued
   /// After ^Z, which does not reach COMMAND's process group, we have sent SIGSTOP to its whole
   /// session. SIGCONT must therefore go to all of it.
-  bool session_stopped_ = false;
+  bool session_suspended_ = false;
   Pending pending_;
 };
 

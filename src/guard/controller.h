@@ -117,7 +117,7 @@ class Controller {
   std::vector<pid_t> survivors_;
   std::vector<pid_t> daemons_;
   TimePoint check_exec_at_ = TimePoint::never();
-  /// check_exec() has resumed a COMMAND that was stopped before its exec.
+  /// check_exec() has resumed a COMMAND that was suspended before its exec.
   bool continued_at_start_ = false;
   /// Kills the tree after the guard's death; set by take_over().
   std::unique_ptr<Enforcer> enforcer_;

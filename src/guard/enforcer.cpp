@@ -107,8 +107,8 @@ void Enforcer::finish_if_ended(TimePoint now) {
 
 void Enforcer::on_children(TimePoint now) {
   // Only the latest state change is visible; a later one raises another SIGCHLD.
-  if (const std::optional<int> signal = tree_.command().poll_stop_change()) {
-    listener_({.type = Event::Type::stop_changed, .signal = *signal});
+  if (const std::optional<int> signal = tree_.command().poll_suspension()) {
+    listener_({.type = Event::Type::suspension, .signal = *signal});
   }
   update_status(now);
 }

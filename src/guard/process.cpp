@@ -60,7 +60,7 @@ class Process {
   core::Deadlines timer_deadlines() const;
   void send(Event message);
   void report(Event event);
-  void report_stop_change(const Event& event);
+  void report_suspension(const Event& event);
   void wake_runner();
   void keep_waking_runner();
 
@@ -73,7 +73,7 @@ class Process {
   /// The timer for all other timeouts, and for the lease's deadlines once stop_timer_ has fired.
   UniqueFd timer_;
   TimePoint armed_for_ = TimePoint::never();
-  /// When to check whether the runner is stopped while COMMAND is running.
+  /// When to check whether the runner is suspended while COMMAND is running.
   TimePoint wake_runner_at_ = TimePoint::never();
   TimePoint setup_at_ = TimePoint::never();
   bool stop_timer_fired_ = false;
@@ -285,12 +285,12 @@ void Process::send(Event message) {
 }
 
 void Process::report(Event event) {
-  if (event.type == Event::Type::stop_changed) return report_stop_change(event);
-  // COMMAND is no longer stopped once it has ended, but waitid(2) then reports only the end.
+  if (event.type == Event::Type::suspension) return report_suspension(event);
+  // COMMAND is no longer suspended once it has ended, but waitid(2) then reports only the end.
   // After the stop deadline the runner stays suspended, so that `fg` reports the lost lease.
   const bool has_ended = event.type == Event::Type::exited;
-  if (has_ended && page_.stopped_by.load() != 0 && !page_.stop_deadline_passed.load())
-    report_stop_change({.type = Event::Type::stop_changed});
+  if (has_ended && page_.suspended_by.load() != 0 && !page_.stop_deadline_passed.load())
+    report_suspension({.type = Event::Type::suspension});
   if (event.type == Event::Type::stop_deadline) page_.stop_deadline_passed.store(true);
 
   // send() adds the time after this check. A signal that has preceded the end is therefore either
@@ -302,22 +302,22 @@ void Process::report(Event event) {
   send(event);
 }
 
-void Process::report_stop_change(const Event& event) {
-  page_.stopped_by.store(event.signal);
-  if (!page_.stop_change_pending.exchange(true)) send(event);
+void Process::report_suspension(const Event& event) {
+  page_.suspended_by.store(event.signal);
+  if (!page_.suspension_unread.exchange(true)) send(event);
 
   if (event.signal != 0 || spec_.own_group) return;
-  // Continue the runner too, which stops together with COMMAND on a terminal. The runner may be
-  // just about to stop, so wake_runner() checks its state again later.
+  // Continue the runner too, which is suspended with COMMAND on a terminal. The runner may be
+  // just about to suspend itself, so wake_runner() checks its state again later.
   if (::getppid() == runner_) ::kill(runner_, SIGCONT);
   wake_runner_at_ = os::boot_now() + kRunnerRecheckDelay;
 }
 
-/// Until the runner has read that COMMAND was continued, it may still stop itself at any time.
+/// Until the runner has read that COMMAND was continued, it may still suspend itself at any time.
 void Process::wake_runner() {
   wake_runner_at_ = TimePoint::never();
-  const bool may_stop = page_.stop_change_pending.load() && page_.stopped_by.load() == 0;
-  if (!may_stop || ::getppid() != runner_) return;
+  const bool may_suspend = page_.suspension_unread.load() && page_.suspended_by.load() == 0;
+  if (!may_suspend || ::getppid() != runner_) return;
 
   // The state is 't' if the runner is being traced.
   const char state = os::process_stat(runner_).state;

@@ -32,11 +32,11 @@ struct SharedPage {
   std::atomic<std::int64_t> latest_start;
   /// Set by the guard when stop_at has passed; later deadlines are then ignored.
   std::atomic<bool> stop_deadline_passed;
-  /// The signal that stopped COMMAND, or 0.
-  std::atomic<int> stopped_by;
-  /// A stop_changed message is unread. Only one is sent at a time, so that these cannot fill the
+  /// The signal that has suspended COMMAND, or 0.
+  std::atomic<int> suspended_by;
+  /// A `suspension` event is unread. Only one is sent at a time, so that these cannot fill the
   /// socket buffer and displace later messages.
-  std::atomic<bool> stop_change_pending;
+  std::atomic<bool> suspension_unread;
   /// Bit mask of the signals sent to the runner's process group before COMMAND was a member.
   std::atomic<std::uint64_t> missed;
 
@@ -61,7 +61,7 @@ struct Request {
   std::int64_t time = 0;
 };
 
-/// A message from the guard to the runner. Those from `stop_changed` on originate in the Enforcer.
+/// A message from the guard to the runner. Those from `suspension` on originate in the Enforcer.
 struct Event {
   enum class Type : std::uint8_t {
     started,         ///< `pids[0]` is COMMAND
@@ -69,10 +69,10 @@ struct Event {
     declined,        ///< latest_start has passed
     cgroup_refused,  ///< moving COMMAND to its cgroup has failed with `error`
     start_failed,    ///< with `error`
-    stop_changed,  ///< suspended by `signal`, or continued if that is 0; see SharedPage::stopped_by
-    exited,        ///< COMMAND has exited with `status`, or was terminated by `signal`
-    leftovers,     ///< `pids` are leftover processes
-    daemons,       ///< `pids` are daemons that outlive the run
+    suspension,  ///< suspended by `signal`, or continued if that is 0; see SharedPage::suspended_by
+    exited,      ///< COMMAND has exited with `status`, or was terminated by `signal`
+    leftovers,   ///< `pids` are leftover processes
+    daemons,     ///< `pids` are daemons that outlive the run
     stop_deadline,  ///< SharedPage::stop_at has passed
     max_run,        ///< Spec::max_run has passed
     survivors,      ///< `pids` have survived SIGKILL

@@ -31,7 +31,7 @@ void CommandProcess::poll_exit() {
                     .dumped_core = info.si_code == CLD_DUMPED};
 }
 
-std::optional<int> CommandProcess::poll_stop_change() const {
+std::optional<int> CommandProcess::poll_suspension() const {
   if (is_reaped_) return std::nullopt;
   siginfo_t info{};
   const int kinds = WSTOPPED | WCONTINUED | WNOHANG;
@@ -50,7 +50,7 @@ void CommandProcess::reap_all() {
 }
 
 void CommandProcess::signal(int signal) const {
-  // State Z hides a stop if only the main thread has exited.
+  // State Z hides a suspension if only the main thread has exited.
   if (signal == SIGCONT) {
     const char state = process_stat(pid_).state;
     if (state != 'T' && state != 'Z') return;

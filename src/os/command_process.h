@@ -1,4 +1,4 @@
-// The state of COMMAND, a child of this process: whether it has stopped or exited, and which
+// The state of COMMAND, a child of this process: whether it is suspended or has exited, and which
 // process group and session belong to it. Nothing here allocates.
 //
 // Invariant: COMMAND is reaped after all other processes of its tree. Until then, its PID and its
@@ -33,14 +33,15 @@ class CommandProcess {
   void poll_exit();
   /// Set once COMMAND's exit has been observed.
   const std::optional<ChildExit>& exit() const { return exit_; }
-  /// The state change since the last call: the stop signal, 0 if continued, nullopt if none.
-  std::optional<int> poll_stop_change() const;
+  /// The state change since the last call: the signal that has suspended COMMAND, 0 if it was
+  /// continued, and nullopt if there is none.
+  std::optional<int> poll_suspension() const;
   /// Reaps COMMAND if it has exited. No other process of the tree may remain.
   void reap();
   /// Reaps COMMAND and all other children of this process, which must have exited.
   void reap_all();
 
-  /// Sends `signal` to COMMAND, unless it is reaped. SIGCONT is sent only if it may be stopped.
+  /// Sends `signal` to COMMAND, unless it is reaped. SIGCONT is sent only if it may be suspended.
   void signal(int signal) const;
   /// COMMAND's process group, if it is the one created for it or one that it has created; else 0.
   pid_t own_group() const;

@@ -38,7 +38,7 @@ bool ListedProcess::identify() {
   const bool has_listed_parent = is_hidden || stat.parent == parent->pid;
   identified = (is_parent_ours && has_listed_parent) || stat.parent == ::getpid();
   start_time = stat.start_time;
-  stopped = stat.state == 'T';
+  suspended = stat.state == 'T';
   hidden = is_hidden;
   return identified;
 }

@@ -31,7 +31,7 @@ struct ListedProcess {
   // Set by identify().
   std::uint64_t start_time;
   bool identified;
-  bool stopped;
+  bool suspended;
   bool hidden;  ///< it exists, but /proc shows neither it nor its children
 
   /// Whether `pid` belongs to a process of the tree. The first call must follow that for `parent`.

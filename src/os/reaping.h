@@ -17,7 +17,7 @@ inline bool has_children() {
 /// Whether all children have exited. May return a false negative.
 inline bool has_only_dead_children() {
   siginfo_t info{};
-  // A zombie cannot stop, so WSTOPPED fails with ECHILD if only zombies remain.
+  // A zombie cannot be suspended, so WSTOPPED fails with ECHILD if only zombies remain.
   return ::waitid(P_ALL, 0, &info, WSTOPPED | WNOHANG | WNOWAIT) != 0 && errno == ECHILD;
 }
 

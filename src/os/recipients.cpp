@@ -11,7 +11,7 @@ void Recipients::select(Scope scope) {
   tree_.list().list_and_identify();
   copy_listing();
   mark_nested_runs();
-  defer_ancestors_of_stopped_processes();
+  defer_ancestors_of_suspended_processes();
 
   for (Recipient& recipient : all()) recipient.selected = is_in_scope(recipient, scope);
 }
@@ -54,11 +54,11 @@ void Recipients::mark_nested_runs() {
   }
 }
 
-/// The kernel sends SIGHUP to a process group that has a stopped member when it is orphaned, so the
-/// ancestors of that member must stay alive until it has been continued.
-void Recipients::defer_ancestors_of_stopped_processes() {
+/// The kernel sends SIGHUP to a process group that has a suspended member when it is orphaned, so
+/// the ancestors of that member must stay alive until it has been continued.
+void Recipients::defer_ancestors_of_suspended_processes() {
   for (const Recipient& recipient : all()) {
-    if (!recipient.process->stopped || recipient.nested) continue;
+    if (!recipient.process->suspended || recipient.nested) continue;
     if (::getpgid(recipient.pid()) == ::getpgid(tree_.command().pid())) continue;
 
     for (Recipient* ancestor = recipient.parent; ancestor != nullptr; ancestor = ancestor->parent)

@@ -28,7 +28,7 @@ struct Recipient {
   Recipient* parent;
   bool is_parent;        ///< it has children, or is COMMAND
   bool nested;           ///< the guard of a nested run, or a descendant of one
-  bool deferred;         ///< it is stopped at first, and signalled after its descendants
+  bool deferred;         ///< it is suspended at first, and signalled after its descendants
   bool selected;         ///< it gets the signal
   bool has_stop_signal;  ///< it has received an earlier one; set by StopRecords
 
@@ -55,7 +55,7 @@ class Recipients {
  private:
   void copy_listing();
   void mark_nested_runs();
-  void defer_ancestors_of_stopped_processes();
+  void defer_ancestors_of_suspended_processes();
   bool is_in_scope(const Recipient& recipient, Scope scope) const;
 
   ProcessTree& tree_;

@@ -85,7 +85,7 @@ Terminal::Terminal(bool in_background) : in_background_(in_background) {
   }
 }
 
-void Terminal::before_stop(pid_t guard) {
+void Terminal::before_suspension(pid_t guard) {
   if (!exists_) return;
   const UniqueFd terminal = open_terminal();
   const pid_t group = terminal ? ::tcgetpgrp(terminal.get()) : 0;
@@ -93,7 +93,7 @@ void Terminal::before_stop(pid_t guard) {
   foreground_ = is_in_tree ? group : 0;
 }
 
-void Terminal::after_stop() {
+void Terminal::after_suspension() {
   if (!exists_) return;
   const UniqueFd terminal = open_terminal();
   if (!terminal || !is_foreground(terminal.get())) return;

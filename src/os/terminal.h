@@ -28,11 +28,12 @@ class Terminal {
   /// Whether there is a controlling terminal, even if this job is in the background for now.
   bool exists() const { return exists_; }
 
-  /// Call these before the runner stops together with COMMAND, and after it continues. If a
-  /// descendant of `guard` led the foreground group (COMMAND is a shell), after_stop() returns the
-  /// terminal to that group if this process has it. It also saves the modes if none are saved.
-  void before_stop(pid_t guard);
-  void after_stop();
+  /// Call these before the runner is suspended with COMMAND, and after it continues. If a
+  /// descendant of `guard` led the foreground group (COMMAND is a shell), after_suspension()
+  /// returns the terminal to that group if this process has it. It also saves the modes if none are
+  /// saved.
+  void before_suspension(pid_t guard);
+  void after_suspension();
 
   /// Call after COMMAND was killed. Takes back the foreground only if the foreground group is dead,
   /// as when COMMAND was a shell running a job. Then restores the saved modes if this process is in
@@ -42,7 +43,7 @@ class Terminal {
  private:
   const bool in_background_;
   bool exists_ = false;
-  /// The process group of COMMAND's tree that was in the foreground at before_stop(), or 0.
+  /// The process group of COMMAND's tree that was in the foreground at before_suspension(), or 0.
   pid_t foreground_ = 0;
   std::optional<termios> modes_;
 };

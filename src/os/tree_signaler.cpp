@@ -158,11 +158,11 @@ void TreeSignaler::signal_selected(int signal, Scope scope) {
   if (signal != SIGSTOP) ::kill(-group, SIGCONT);
 }
 
-/// Stops only COMMAND's process group and the guards of nested runs beforehand. Any other group
-/// with a stopped member would get SIGHUP and SIGCONT from the kernel once we kill its parent, and
-/// a script that traps SIGHUP would then continue without its child.
+/// Suspends only COMMAND's process group and the guards of nested runs beforehand. Any other group
+/// with a suspended member would get SIGHUP and SIGCONT from the kernel once we kill its parent,
+/// and a script that traps SIGHUP would then continue without its child.
 void TreeSignaler::kill_scope(Scope scope) {
-  // Stop the process group first, because a fork storm would slow down the listing.
+  // Suspend the process group first, because a fork storm would slow down the listing.
   const pid_t group = command_.own_group();
   if (group != 0) ::kill(-group, SIGSTOP);
   recipients_.select(scope);

@@ -4,7 +4,7 @@
 // Invariant: a process gets a signal no later than its children. Otherwise a shell could see its
 // child die, and run the next line of its script. A parent that must not die yet gets SIGSTOP in
 // its place: see Recipient::deferred. SIGCONT goes in the opposite order, so that a parent does not
-// find its child still stopped.
+// find its child still suspended.
 #pragma once
 
 #include <signal.h>
@@ -34,7 +34,7 @@ class TreeSignaler {
         stop_records_(grace) {}
 
   /// Sends `signal` to each process in `scope`. Unless that is only COMMAND, SIGCONT follows, so
-  /// that stopped processes can handle it. COMMAND alone gets SIGCONT only if it is stopped.
+  /// that suspended processes can handle it. COMMAND alone gets SIGCONT only if it is suspended.
   void signal(int signal, Scope scope);
   /// Like signal(), and records that the recipients have received a stop signal.
   void forward_stop_signal(TimePoint now, int signal, Scope scope);

@@ -197,7 +197,7 @@ void Guard::end_leftovers() {
 
 void Guard::forward(const core::Forward& request) {
   when_started([this, request] {
-    if (request.signal == SIGTSTP) return host_.post(core::CommandStopped{SIGTSTP});
+    if (request.signal == SIGTSTP) return host_.post(core::CommandSuspended{SIGTSTP});
     if (request.signal == SIGCONT) return host_.post(core::CommandContinued{});
     end_on_signal(request.signal);
   });

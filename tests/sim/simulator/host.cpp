@@ -159,7 +159,7 @@ void Host::turn() {
   feed_first(
       is_any_of<core::Started, core::ExecFailed, core::StartDeclined, core::CommandEnded,
                 core::ProcessesEnded, core::StopDeadlineReached, core::MaxRunReached,
-                core::Survivors, core::GuardDied, core::CommandStopped, core::CommandContinued>);
+                core::Survivors, core::GuardDied, core::CommandSuspended, core::CommandContinued>);
   feed_first(is_any_of<core::ServerLink>);
   if (run_) feed(core::Tick{});
   while (run_ && !inbox_.empty()) {

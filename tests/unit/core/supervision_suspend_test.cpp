@@ -24,7 +24,7 @@ TEST_CASE("when the terminal stops COMMAND, the runner renews and stops with the
   for (const int signal : {SIGTSTP, SIGTTIN, SIGTTOU, SIGSTOP}) {
     CAPTURE(signal);
     Driver d = running(on_terminal());
-    CHECK(effect_names(d.step(CommandStopped{signal})) == "renew");
+    CHECK(effect_names(d.step(CommandSuspended{signal})) == "renew");
     CHECK(effect_names(d.after(ms(1))).empty());
     const auto effects = d.step(Extended{kValid + ms(500)});
     CHECK(effect_names(effects) == "publish suspend");
@@ -36,7 +36,7 @@ TEST_CASE("when the terminal stops COMMAND, the runner renews and stops with the
 
 TEST_CASE("suspension waits at most 200 ms for the renewal") {
   Driver d = running(on_terminal());
-  static_cast<void>(d.step(CommandStopped{SIGTSTP}));
+  static_cast<void>(d.step(CommandSuspended{SIGTSTP}));
   CHECK(d.s.wakeup() == kT0 + ms(200));
   CHECK(effect_names(d.after(ms(199))).empty());
   CHECK(effect_names(d.after(ms(1))) == "suspend");
@@ -45,26 +45,26 @@ TEST_CASE("suspension waits at most 200 ms for the renewal") {
 
 TEST_CASE("stopping a COMMAND that has its own process group does not suspend the runner") {
   Driver d = running();
-  CHECK(effect_names(d.step(CommandStopped{SIGTSTP})).empty());
+  CHECK(effect_names(d.step(CommandSuspended{SIGTSTP})).empty());
   CHECK(effect_names(d.step(Extended{kValid + ms(500)})) == "publish");
 }
 
 TEST_CASE("a suspension can be cancelled while it waits for the renewal") {
   SUBCASE("continued") {
     Driver d = running(on_terminal());
-    static_cast<void>(d.step(CommandStopped{SIGTSTP}));
+    static_cast<void>(d.step(CommandSuspended{SIGTSTP}));
     CHECK(effect_names(d.step(CommandContinued{})).empty());
     CHECK(effect_names(d.step(Extended{kValid + ms(500)})) == "publish");
   }
   SUBCASE("stop deadline reached") {
     Driver d = running(on_terminal());
-    static_cast<void>(d.step(CommandStopped{SIGTSTP}));
+    static_cast<void>(d.step(CommandSuspended{SIGTSTP}));
     static_cast<void>(d.step(StopDeadlineReached{}));
     CHECK(effect_names(d.after(ms(200))).empty());
   }
   SUBCASE("job ended") {
     Driver d = running(on_terminal());
-    static_cast<void>(d.step(CommandStopped{SIGTSTP}));
+    static_cast<void>(d.step(CommandSuspended{SIGTSTP}));
     static_cast<void>(d.step(CommandEnded{{.signalled = true, .value = SIGKILL}}));
     CHECK(effect_names(d.step(ProcessesEnded{})) == "release");
     CHECK(effect_names(d.after(ms(200))).empty());
@@ -74,7 +74,7 @@ TEST_CASE("a suspension can be cancelled while it waits for the renewal") {
 
 TEST_CASE("CONT triggers a renewal and then continues a stopped COMMAND") {
   Driver d = running();
-  static_cast<void>(d.step(CommandStopped{SIGSTOP}));
+  static_cast<void>(d.step(CommandSuspended{SIGSTOP}));
   CHECK(effect_names(d.step(kContinued)) == "renew");
   const auto effects = d.step(Extended{kValid + ms(500)});
   CHECK(effect_names(effects) == "publish forward");
@@ -87,7 +87,7 @@ TEST_CASE("CONT triggers a renewal and then continues a stopped COMMAND") {
   CHECK(effect_names(not_stopped.step(Extended{kValid + ms(500)})) == "publish");
 
   Driver lost = running();
-  static_cast<void>(lost.step(CommandStopped{SIGSTOP}));
+  static_cast<void>(lost.step(CommandSuspended{SIGSTOP}));
   static_cast<void>(lost.step(Lost{Loss::gone}));
   CHECK(effect_names(lost.step(kContinued)).empty());
 }
@@ -95,7 +95,7 @@ TEST_CASE("CONT triggers a renewal and then continues a stopped COMMAND") {
 TEST_CASE("a CONT from the job or from its terminal is not forwarded") {
   for (const bool from_tree : {false, true}) {
     Driver d = running();
-    static_cast<void>(d.step(CommandStopped{SIGSTOP}));
+    static_cast<void>(d.step(CommandSuspended{SIGSTOP}));
     static_cast<void>(d.step(
         SignalArrived{.number = SIGCONT, .from_kernel = !from_tree, .from_tree = from_tree}));
     CHECK(effect_names(d.step(Extended{kValid + ms(500)})) == "publish");

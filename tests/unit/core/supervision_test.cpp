@@ -68,7 +68,9 @@ TEST_CASE("supervision follows its transition table for every state and input") 
       {"guard died",
        GuardDied{},
        {{kW, ""}, {kK, "kill"}, {kK, "kill"}, {kK, "kill"}, {kL, ""}, {kD, ""}}},
-      {"stopped", CommandStopped{}, {{kW, ""}, {kR, ""}, {kS, ""}, {kK, ""}, {kL, ""}, {kD, ""}}},
+      {"suspended",
+       CommandSuspended{},
+       {{kW, ""}, {kR, ""}, {kS, ""}, {kK, ""}, {kL, ""}, {kD, ""}}},
       {"continued",
        CommandContinued{},
        {{kW, ""}, {kR, ""}, {kS, ""}, {kK, ""}, {kL, ""}, {kD, ""}}},
@@ -290,7 +292,7 @@ TEST_CASE("a ^Z that misses COMMAND's process group is forwarded as STOP and und
   REQUIRE(find<Forward>(stop));
   CHECK(find<Forward>(stop)->signal == SIGSTOP);
   CHECK(find<Forward>(stop)->to == Recipient::session);
-  static_cast<void>(d.step(CommandStopped{SIGSTOP}));
+  static_cast<void>(d.step(CommandSuspended{SIGSTOP}));
   CHECK(effect_names(d.step(Extended{kValid + ms(500)})) == "publish suspend");
   static_cast<void>(d.step(SignalArrived{.number = SIGCONT}));
   const auto resumed = d.step(Extended{kValid + ms(900)});

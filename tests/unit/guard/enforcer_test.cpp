@@ -45,8 +45,7 @@ struct Listener {
       events +=
           event.signal != 0 ? "signal " + signal : "exit " + std::to_string(event.status) + ";";
     if (event.type == leftovers) events += "left;";
-    if (event.type == stop_changed)
-      events += event.signal != 0 ? "stopped " + signal : "continued;";
+    if (event.type == suspension) events += event.signal != 0 ? "stopped " + signal : "continued;";
     if (event.type == stop_deadline) events += "stop_deadline;";
     if (event.type == survivors) events += "survivors;";
     if (event.type == finished) events += "over;";

@@ -222,7 +222,7 @@ std::string next_change(pid_t child) {
                            : "signal " + std::to_string(WTERMSIG(status));
 }
 
-TEST_CASE("stop_with_signal works for an ignored signal and restores the signal state") {
+TEST_CASE("suspend_with_signal works for an ignored signal and restores the signal state") {
   for (const int signal : {SIGTSTP, SIGTTIN, SIGTTOU, SIGSTOP}) {
     CAPTURE(signal);
     const std::string expected = "stopped " + std::to_string(signal);
@@ -232,7 +232,7 @@ TEST_CASE("stop_with_signal works for an ignored signal and restores the signal 
         start_with({}, {signal});
         block_signals();
         const sigset_t before = current_mask();
-        stop_with_signal(signal);
+        suspend_with_signal(signal);
         const sigset_t after = current_mask();
         for (int each = 1; each <= SIGRTMAX; ++each) {
           if (::sigismember(&before, each) != ::sigismember(&after, each)) ::_exit(8);
@@ -246,14 +246,14 @@ TEST_CASE("stop_with_signal works for an ignored signal and restores the signal 
   }
 }
 
-TEST_CASE("stop_with_signal returns immediately in an orphaned process group") {
+TEST_CASE("suspend_with_signal returns immediately in an orphaned process group") {
   test::in_child([] {
     for (const int signal : {SIGTSTP, SIGTTIN, SIGTTOU}) {
       const pid_t child = test::fork_and_run([signal] {
         ::setsid();  // creates an orphaned process group
         start_with({}, {});
         block_signals();
-        stop_with_signal(signal);
+        suspend_with_signal(signal);
         ::_exit(7);
       });
       EXPECT_IN_CHILD(next_change(child) == "exit 7");

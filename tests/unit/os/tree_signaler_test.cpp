@@ -215,7 +215,7 @@ TEST_CASE("each stop and continuation of the main process is reported once") {
     ProcessTree tree({.main = main});
     std::optional<int> change;
     const auto changed = [&] {
-      change = tree.command().poll_stop_change();
+      change = tree.command().poll_suspension();
       return change.has_value();
     };
     EXPECT_IN_CHILD(!changed());
