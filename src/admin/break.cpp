@@ -21,7 +21,7 @@ namespace redlock::admin {
 namespace {
 
 bool has_holder(const job::Lock& lock) {
-  return lock.holder.has_value();
+  return lock.status.has_value();
 }
 
 /// Reports what has happened to one lock. Returns whether its holder has lost a quorum (yes), a
@@ -100,8 +100,8 @@ const char* question_for(const job::Job& job, const BreakTargets& targets) {
 
 /// Whether the script can compare the value of `lock`: it is a string, and was not truncated.
 bool is_comparable(const job::Lock& lock) {
-  if (!lock.holder) return true;
-  return !lock.holder->holder.empty() && lock.holder->holder.size() < store::kMaxHolderBytes;
+  if (!lock.status) return true;
+  return !lock.status->token.empty() && lock.status->token.size() < store::kMaxTokenBytes;
 }
 
 int break_if_confirmed(const config::Config& config, client::BatchClient& client,
@@ -113,7 +113,7 @@ int break_if_confirmed(const config::Config& config, client::BatchClient& client
 
   BreakTargets targets;
   for (const job::Lock& lock : job.locks) {
-    if (lock.holder) targets.try_emplace(lock.slot, lock, own_origin(config));
+    if (lock.status) targets.try_emplace(lock.slot, lock, own_origin(config));
   }
 
   const int code = confirm(config, "break the lock", question_for(job, targets), log);

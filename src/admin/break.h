@@ -59,7 +59,7 @@ const job::Lock& lock_of_slot(const job::Job& job, std::uint32_t slot);
 /// `job` must outlive the query.
 class BreakUpdate : public client::Pipeline {
  public:
-  /// With `by`, it takes over the keys that the targets cover, and deletes their other keys.
+  /// With `by`, it replaces the tokens that the targets cover, and deletes their other keys.
   /// Without it, it deletes the covered keys. Each deletion notifies the next waiter.
   BreakUpdate(const job::Job& job, const BreakTargets& targets,
               const std::optional<store::Holder>& by, std::size_t index);
@@ -70,13 +70,13 @@ class BreakUpdate : public client::Pipeline {
   std::string history_error;
 
  private:
-  void take_over(const job::Lock& lock, const std::string& token, const store::Holder& by);
+  void replace_token(const job::Lock& lock, const std::string& token, const store::Holder& by);
   void remove(const job::Job& job, const job::Lock& lock, const std::string& token);
   void on_reply(const redis::Reply& reply, const job::Lock& lock, const std::string& token);
   void record_break(const LockKey& key, const std::string& token);
 };
 
-/// Frees each of the `targets`, which have been taken over, once its runs have stopped or a
+/// Frees each of the `targets`, whose tokens have been replaced, once its runs have stopped or a
 /// repetition is due. Waits for kStopTime at most, and leaves the locks that are not free in
 /// `targets`. Logs the reason, and returns the exit status.
 int free_when_stopped(const config::Config& config, client::BatchClient& client,

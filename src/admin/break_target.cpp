@@ -12,7 +12,7 @@ namespace {
 template <class Predicate>
 bool may_have_quorum(const job::Lock& lock, const Predicate& matches) {
   const auto count = std::ranges::count_if(lock.servers, [&](const job::Lock::Server& server) {
-    return !server.status || (server.has_key() && matches(server.status->holder));
+    return !server.status || (server.has_key() && matches(server.status->token));
   });
   return std::cmp_greater_equal(count, core::quorum_of(lock.servers.size()));
 }
@@ -41,7 +41,7 @@ bool is_repetition(const store::Holder& by, const store::Holder& first) {
 BreakTarget::BreakTarget(const job::Lock& lock, const store::Holder& by) : slot(lock.slot) {
   for (const job::Lock::Server& server : lock.servers) {
     if (!server.has_key()) continue;
-    const std::string& token = server.status->holder;
+    const std::string& token = server.status->token;
     const std::optional<std::string> run = store::active_run(token);
     if (!run) continue;
     // Includes a run that has no quorum, because it may still be acquiring the lock.

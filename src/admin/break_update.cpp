@@ -1,4 +1,4 @@
-// Sends the requests with which --break takes over or deletes the keys of a lock.
+// Sends the requests with which --break replaces the tokens of a lock, or deletes its keys.
 #include "admin/break.h"
 #include "os/identity.h"
 #include "store/keys.h"
@@ -17,32 +17,32 @@ BreakUpdate::BreakUpdate(const job::Job& job, const BreakTargets& targets,
   for (const auto& [slot, target] : targets) {
     const job::Lock& lock = lock_of_slot(job, slot);
     const std::optional<store::LockStatus>& status = lock.servers[index].status;
-    if (!lock.holder || !status || (!status->exists && status->pause)) continue;
+    if (!lock.status || !status || (!status->exists && status->pause)) continue;
 
     // Also sends the script to a server without the key, which may have got it in the meantime.
-    const std::string& token = status->exists ? status->holder : lock.holder->holder;
+    const std::string& token = status->exists ? status->token : lock.status->token;
     const bool is_covered = target.covers(token);
     if (by && is_covered) {
-      take_over(lock, token, *by);
+      replace_token(lock, token, *by);
     } else if (by || is_covered) {
       remove(job, lock, token);
     }
   }
 }
 
-void BreakUpdate::take_over(const job::Lock& lock, const std::string& token,
-                            const store::Holder& by) {
+void BreakUpdate::replace_token(const job::Lock& lock, const std::string& token,
+                                const store::Holder& by) {
   // Keeps the token of this user's first --break, whose time decides when a repetition is due.
   const std::optional<store::Break> earlier = store::parse_break(token);
   if (earlier && earlier->origin.user == by.user) return;
 
-  send(store::take_over_command(lock.key, token, {store::active_run(token).value(), by}),
+  send(store::replace_token_command(lock.key, token, {store::active_run(token).value(), by}),
        [this, &lock, &token](const redis::Reply& reply) { on_reply(reply, lock, token); });
 }
 
 void BreakUpdate::remove(const job::Job& job, const job::Lock& lock, const std::string& token) {
   const auto slot = lock.slot > 0 ? std::optional<std::size_t>(lock.slot - 1) : std::nullopt;
-  send(store::break_command(lock.key, job.key, token, slot),
+  send(store::delete_and_notify_command(lock.key, job.key, token, slot),
        [this, &lock, &token](const redis::Reply& reply) {
          if (!redis::needs_fewer_keys(reply) && !redis::rejects_script_or_keys(reply.text))
            return on_reply(reply, lock, token);

@@ -64,7 +64,7 @@ int report_timeout(const job::Job& job, const BreakTargets& targets, Log& log) {
         "the job may still be running, so {} stays until its lease ends in {}; a holder notices "
         "--break only at its next renewal; repeat --break only if you know that the job has ended",
         slot > 0 ? "the lock " + printable(lock.name) : "the lock",
-        format_duration(lock.holder.value().remaining)));
+        format_duration(lock.status.value().remaining)));
   }
   return config::kExitHeld;
 }

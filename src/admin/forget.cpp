@@ -45,7 +45,7 @@ class ForgetUpdate : public WritePipeline {
     for (const job::Lock* lock : job.all_locks()) {
       const store::LockStatus& status = lock->servers[index].status.value();
       fence = std::max(fence, status.fence);
-      if (status.exists) update(store::delete_command(lock->key, status.holder));
+      if (status.exists) update(store::delete_command(lock->key, status.token));
     }
 
     forget_archives(job.key);

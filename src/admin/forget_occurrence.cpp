@@ -39,7 +39,7 @@ struct ForgetTarget {
   bool owns(const job::Lock::Server& server) const {
     if (!server.has_key()) return false;
     return std::ranges::any_of(starts, [&server](const core::Start& start) {
-      return server.status->holder.starts_with(start.run + '.');
+      return server.status->token.starts_with(start.run + '.');
     });
   }
   bool has_lock() const {
@@ -110,7 +110,7 @@ class CancelUpdate : public WritePipeline {
 
     // Deletes the retained lock first. After the starts are cancelled, a repeated --forget could no
     // longer tell that it belongs to this occurrence.
-    update(store::delete_command(config.lock.key, lock.status.value().holder),
+    update(store::delete_command(config.lock.key, lock.status.value().token),
            [this](store::scripts::Code) { cancel_starts(); });
   }
 
@@ -181,7 +181,7 @@ int check_cancellable(const config::Config& config, const ForgetTarget& stored, 
   return 0;
 }
 
-/// Warns about a start whose lock was broken, because no server shows whether that run has stopped.
+/// Warns about a start whose lock was broken and freed before its run had recorded an end.
 void warn_about_broken_start(const ForgetTarget& stored, Log& log) {
   const auto is_broken = [&stored](const core::Start& start) {
     const job::Run* const run = stored.job.history.find(start.run);

@@ -31,14 +31,15 @@ struct Effect {
 std::optional<Effect> effect_on(const store::GlobPause& earlier, const PauseChange& change,
                                 const PauseResult& result) {
   // Several people can share an account, so the same user on another host may be somebody else.
-  const bool is_own =
+  const bool is_same_person =
       earlier.origin.user == change.origin.user && earlier.origin.host == change.origin.host;
   if (change.resumes) {
-    if (is_own) return std::nullopt;
+    if (is_same_person) return std::nullopt;
     return Effect{"this ends an earlier pause", LogLevel::error};
   }
   if (earlier.remaining < change.remaining)
-    return Effect{"this extends an earlier pause", is_own ? LogLevel::warning : LogLevel::error};
+    return Effect{"this extends an earlier pause",
+                  is_same_person ? LogLevel::warning : LogLevel::error};
 
   // A longer pause has no effect if only a minority of the servers has it.
   if (earlier.remaining == change.remaining || has_taken_effect(change, result))
@@ -48,8 +49,8 @@ std::optional<Effect> effect_on(const store::GlobPause& earlier, const PauseChan
 
 /// Why `change`, a --resume, has left `pause`.
 Effect reason_for_leaving(const store::GlobPause& pause, const PauseChange& change) {
-  const bool is_own = pause.origin.user == change.origin.user;
-  return {is_own ? "your pause with another pattern remains" : "another user's pause remains",
+  const bool is_same_user = pause.origin.user == change.origin.user;
+  return {is_same_user ? "your pause with another pattern remains" : "another user's pause remains",
           LogLevel::error};
 }
 

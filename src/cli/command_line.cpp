@@ -54,7 +54,7 @@ std::string unknown_option(const std::string& arg) {
                    : std::string(error);
   }
 
-  const std::string hint = suggest(name, Origin::command_line);
+  const std::string hint = suggest(name, Provenance::command_line);
   return "unknown option " + name + (hint.empty() ? "; see --help" : hint);
 }
 
@@ -71,7 +71,7 @@ void add_value(CommandLine& line, const Option& option, const std::string& text)
 
   std::vector<OptionValue>& values = line.values[&option];
   values.push_back(
-      {is_flag ? "1" : unescape(text), Origin::command_line, option.name(), values.size() + 1});
+      {is_flag ? "1" : unescape(text), Provenance::command_line, option.name(), values.size() + 1});
 }
 
 /// Whether one of `args` might name `option`. False positives are harmless.

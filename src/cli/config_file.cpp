@@ -109,7 +109,7 @@ const Option& option_for(const ConfigLine& line) {
   }
 
   fail(fmt::format("{}: unknown configuration key{}", line.location,
-                   suggest("--" + line.key, Origin::file)),
+                   suggest("--" + line.key, Provenance::file)),
        config::kExitConfig);
 }
 
@@ -145,7 +145,7 @@ OptionValues file_values(const std::string& path) {
   OptionValues values;
   for (const ConfigLine& line : read_config(path)) {
     const Option& option = option_for(line);
-    OptionValue value{line.value, Origin::file, line.location + ": " + line.key};
+    OptionValue value{line.value, Provenance::file, line.location + ": " + line.key};
     value.text = file_text(value, option);
 
     // Reject credentials in other settings, because messages and key names would expose them.

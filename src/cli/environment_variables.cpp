@@ -84,7 +84,7 @@ OptionValues environment_values(config::GetEnv get_env) {
     const std::string variable = option.variable();
     const char* const text = get_env(variable.c_str());
     if (text == nullptr || (*text == '\0' && !option.has(kAllowEmpty))) continue;
-    values[&option].push_back({unquote(text, option), Origin::environment, variable});
+    values[&option].push_back({unquote(text, option), Provenance::environment, variable});
   }
   return values;
 }
@@ -110,7 +110,7 @@ std::vector<std::string> check_unknown_variables(char* const* environment, confi
     if (is_read_variable(name) || is_service_link(name, value)) continue;
 
     const std::string key = normalize_key(name);
-    const std::string hint = suggest("--" + key, Origin::environment);
+    const std::string hint = suggest("--" + key, Provenance::environment);
     const std::string reason = resemblance(key, hint, action);
     if (!value.empty() && !reason.empty() && !is_about_download(key, value)) {
       fail(fmt::format("{}: unknown variable{}{} Rename or unset it", printable(name), reason,

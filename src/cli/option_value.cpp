@@ -21,11 +21,11 @@ void fail(std::string message, int code) {
 
 void OptionValue::reject(std::string_view reason) const {
   fail(fmt::format("{}: {}", source, reason),
-       origin == Origin::file ? config::kExitConfig : config::kExitUsage);
+       provenance == Provenance::file ? config::kExitConfig : config::kExitUsage);
 }
 
 std::string OptionValue::invalid(std::string_view kind) const {
-  if (origin == Origin::file) return fmt::format("invalid {}", kind);
+  if (provenance == Provenance::file) return fmt::format("invalid {}", kind);
   return fmt::format("invalid {} '{}'", kind, text);
 }
 

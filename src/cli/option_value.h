@@ -1,4 +1,4 @@
-// The text given for an option, its origin, and its conversion to a typed value.
+// The text given for an option, its provenance, and its conversion to a typed value.
 #pragma once
 
 #include <cstddef>
@@ -20,17 +20,17 @@ namespace redlock::cli {
 inline constexpr const char* kOnAllHosts = "; correct all hosts between two runs";
 
 /// Where the value of an option comes from, in order of increasing precedence.
-enum class Origin { none, file, environment, command_line };
+enum class Provenance { none, file, environment, command_line };
 
 /// The text given for an option. Its conversions, such as duration(), call reject() on bad text.
 struct OptionValue {
   std::string text;  ///< "1" for a flag on the command line
-  Origin origin = Origin::none;
+  Provenance provenance = Provenance::none;
   std::string source;     ///< for messages: `--ttl`, `REDLOCK_RUN_TTL` or `FILE:3: ttl`
   std::size_t count = 1;  ///< occurrences on the command line, up to and including this one
 
   /// Whether the value is a preset: from the environment or the file, which other runs share.
-  bool is_preset() const { return origin != Origin::command_line; }
+  bool is_preset() const { return provenance != Provenance::command_line; }
   /// Fails with `source` and `reason`. The exit status is 78 for the file, otherwise 64.
   [[noreturn]] void reject(std::string_view reason) const;
   /// The start of a reason: "invalid KIND 'TEXT'". Text from the file is omitted, because

@@ -62,7 +62,7 @@ std::optional<std::string> url_for_connection_string(const OptionValue& value) {
   }
 
   if (!redis::parse_url(url)) return std::nullopt;
-  if (value.origin != Origin::file) return url;
+  if (value.provenance != Provenance::file) return url;
   return start + (sentinel ? "HOST:PORT/MASTER" : "HOST:PORT");
 }
 
@@ -102,7 +102,7 @@ std::vector<OptionValue> split_urls(const std::vector<OptionValue>& values) {
     const std::vector<std::string_view> words = split_words(value.text);
     if (words.empty()) value.reject("the URL is missing; add it, or remove the setting");
     for (const std::string_view url : words)
-      urls.push_back({std::string(url), value.origin, value.source});
+      urls.push_back({std::string(url), value.provenance, value.source});
   }
 
   if (urls.size() > kMaxServers) {
@@ -127,15 +127,15 @@ std::string password_from_file(const OptionValue& path) {
   return std::move(password).value();
 }
 
-/// Between --password-file and --password-command, the origin with the higher precedence wins.
+/// Between --password-file and --password-command, the provenance with the higher precedence wins.
 redis::PasswordSource password_source(const Settings& settings) {
   // An empty value only cancels its own option, so it must not override the other one.
-  const auto origin_of = [](const OptionValue& value) {
-    return value.text.empty() ? Origin::none : value.origin;
+  const auto provenance_of = [](const OptionValue& value) {
+    return value.text.empty() ? Provenance::none : value.provenance;
   };
-  const Origin file = origin_of(settings.password_file);
-  const Origin command = origin_of(settings.password_command);
-  if (file == command && file != Origin::none)
+  const Provenance file = provenance_of(settings.password_file);
+  const Provenance command = provenance_of(settings.password_command);
+  if (file == command && file != Provenance::none)
     fail("--password-file and --password-command are mutually exclusive");
 
   redis::PasswordSource source;

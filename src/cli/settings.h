@@ -35,10 +35,10 @@ struct Settings : config::Config {
   std::optional<Duration> max_delay;
 
   /// Where -w, -n, -v and -q were enabled, which decides between opposing options.
-  Origin wait_origin = Origin::none;
-  Origin nonblock_origin = Origin::none;
-  Origin verbose_origin = Origin::none;
-  Origin quiet_origin = Origin::none;
+  Provenance wait_provenance = Provenance::none;
+  Provenance nonblock_provenance = Provenance::none;
+  Provenance verbose_provenance = Provenance::none;
+  Provenance quiet_provenance = Provenance::none;
 
   std::vector<OptionValue> urls;
   std::string user;

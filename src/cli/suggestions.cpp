@@ -58,9 +58,9 @@ std::string_view find_hint(std::span<const Hint> hints, std::string_view option)
   return {};
 }
 
-std::string spelling(const Option& option, Origin origin) {
-  if (origin == Origin::command_line) return option.name();
-  return origin == Origin::file ? option.key() : option.variable();
+std::string spelling(const Option& option, Provenance provenance) {
+  if (provenance == Provenance::command_line) return option.name();
+  return provenance == Provenance::file ? option.key() : option.variable();
 }
 
 /// Whether `a` and `b` are equal except for one wrong, missing or extra character, or one swap of
@@ -84,24 +84,25 @@ bool is_abbreviation(std::string_view key, std::string_view known) {
   return key.size() >= kMinAbbreviation && known.starts_with(key);
 }
 
-/// The long options, variables or configuration keys to suggest, depending on `origin`.
-std::vector<std::string> known_names(Origin origin) {
+/// The long options, variables or configuration keys to suggest, depending on `provenance`.
+std::vector<std::string> known_names(Provenance provenance) {
   std::vector<std::string> names;
-  if (origin == Origin::environment)
+  if (provenance == Provenance::environment)
     names = {"REDLOCK_RUN_PASSWORD", "REDLOCK_RUN_SENTINEL_PASSWORD"};
   for (const Option& option : all_options()) {
-    const bool is_candidate =
-        origin == Origin::command_line ? option.name().starts_with("--") : option.is_presettable();
-    if (is_candidate) names.push_back(spelling(option, origin));
+    const bool is_candidate = provenance == Provenance::command_line
+                                  ? option.name().starts_with("--")
+                                  : option.is_presettable();
+    if (is_candidate) names.push_back(spelling(option, provenance));
   }
   return names;
 }
 
 /// The only known name that `key` mistypes or, failing that, abbreviates; otherwise empty.
-std::string similar_name(const std::string& key, Origin origin) {
+std::string similar_name(const std::string& key, Provenance provenance) {
   std::vector<std::string> mistyped;
   std::vector<std::string> abbreviated;
-  for (const std::string& name : known_names(origin)) {
+  for (const std::string& name : known_names(provenance)) {
     const std::string known = normalize_key(name);
     if (is_typo(key, known)) mistyped.push_back(name);
     if (is_abbreviation(key, known)) abbreviated.push_back(name);
@@ -130,8 +131,9 @@ std::string_view flock_option_error(std::string_view option) {
   return find_hint(kFlockErrors, option);
 }
 
-std::string suggest(std::string_view as_option, Origin origin) {
-  const std::string_view file_hint = origin == Origin::file ? find_hint(kFileHints, as_option) : "";
+std::string suggest(std::string_view as_option, Provenance provenance) {
+  const std::string_view file_hint =
+      provenance == Provenance::file ? find_hint(kFileHints, as_option) : "";
   for (const std::string_view hint :
        {file_hint, find_hint(kHints, as_option), flock_option_error(as_option)}) {
     if (!hint.empty()) return std::string("; ").append(hint);
@@ -139,13 +141,13 @@ std::string suggest(std::string_view as_option, Origin origin) {
 
   const Option* const option = find_option(as_option);
   const bool is_main_name = option != nullptr && option->name() == as_option;
-  if (is_main_name && origin != Origin::command_line && !option->is_presettable())
+  if (is_main_name && provenance != Provenance::command_line && !option->is_presettable())
     return "; this option is valid only on the command line";
 
   // For an alias, suggest the main name, because aliases are valid only on the command line.
   const bool is_alias = option != nullptr && !is_main_name;
   const std::string best =
-      is_alias ? spelling(*option, origin) : similar_name(normalize_key(as_option), origin);
+      is_alias ? spelling(*option, provenance) : similar_name(normalize_key(as_option), provenance);
   return best.empty() ? "" : "; did you mean " + best + "?";
 }
 

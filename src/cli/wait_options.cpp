@@ -44,7 +44,8 @@ core::WaitLimits scheduled_limits(const Settings& settings, core::WaitLimits lim
   limits.outage = std::min(limits.outage, useful);
 
   // -n and -w 0 forbid any wait for a holder.
-  const bool has_option = std::max(settings.wait_origin, settings.nonblock_origin) != Origin::none;
+  const bool has_option =
+      std::max(settings.wait_provenance, settings.nonblock_provenance) != Provenance::none;
   if (!has_option || lock.wait > Duration()) limits.expiry = useful;
   limits.is_polled = lock.occurrence.has_max_delay && lock.wait == Duration();
 

@@ -182,7 +182,7 @@ struct ServerReport {
   std::string reason;
   /// `reason` and `holder.token` of the previous attempt.
   std::string previous_reason;
-  std::string previous_holder;
+  std::string previous_token;
   /// Response time of the last acquire, without and with the time to connect.
   Duration round_trip;
   Duration latency;

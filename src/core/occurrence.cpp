@@ -25,10 +25,10 @@ const Start* find_success(const Starts& starts) {
 }
 
 bool is_exhausted(const Starts& starts, std::uint32_t max_starts,
-                  const std::vector<std::string>& holders) {
+                  const std::vector<std::string>& holder_ids) {
   if (max_starts == 0 || starts.size() < max_starts) return false;
-  return std::ranges::none_of(starts, [&holders](const Start& start) {
-    return start.state == Start::State::running && std::ranges::contains(holders, start.run);
+  return std::ranges::none_of(starts, [&holder_ids](const Start& start) {
+    return start.state == Start::State::running && std::ranges::contains(holder_ids, start.run);
   });
 }
 

@@ -52,10 +52,10 @@ const Start* find_success(const Starts& starts);
 
 /// Whether an occurrence has used up --attempts; a `max_starts` of 0 means no limit. `starts` are
 /// those that count, merged from a quorum, and none has succeeded. A start without an end may still
-/// succeed while its run is among the lock's `holders`. As a shortcut, a server also refuses the
+/// succeed while its run is among the `holder_ids`. As a shortcut, a server also refuses the
 /// lock if its own record has that many starts (store/lua/acquire_once.lua), but only this rule is
 /// final.
 bool is_exhausted(const Starts& starts, std::uint32_t max_starts,
-                  const std::vector<std::string>& holders);
+                  const std::vector<std::string>& holder_ids);
 
 }  // namespace redlock::core

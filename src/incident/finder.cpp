@@ -141,7 +141,7 @@ std::optional<Incident> IncidentFinder::blocked(const core::Verdict& verdict, Ti
       {Kind::held, kSkipCause, occurrence_.id, token},
       has_survivors ? report::survivors_text(occurrence_, *run_with_survivors_, holder.remaining)
                     : report::blocked_text(config_, lease_, now)};
-  if (is_run) incident.holder = holder.id;
+  if (is_run) incident.blocking_run = holder.id;
   return incident;
 }
 

@@ -25,7 +25,7 @@ struct Incident {
   /// For an incident about a run without a result: that run's ID, or a prefix of it.
   std::string unfinished_run = {};
   /// For an occurrence that was skipped because another run held the lock: that run's ID.
-  std::string holder = {};
+  std::string blocking_run = {};
 };
 
 struct Incidents {

@@ -40,8 +40,8 @@ void add_holder(JsonObject& object, const job::Job& job, const store::LockStatus
   const bool ends = !status.remaining.is_infinite();
   object.json("holder", who)
       .number("ends_in_ms", ends ? std::optional(status.remaining.ms()) : std::nullopt)
-      .text("token", status.holder);
-  if (const std::optional<store::Break> broken = store::parse_break(status.holder))
+      .text("token", status.token);
+  if (const std::optional<store::Break> broken = store::parse_break(status.token))
     object.json("break", action_json(broken->origin.since, broken->origin));
 }
 
@@ -58,7 +58,7 @@ std::string server_json(const job::Job& job, const job::Lock::Server& server) {
 
 JsonObject lock_json_with_servers(const job::Job& job, const job::Lock& lock) {
   JsonObject object = lock_json(job, lock);
-  if (job.pause && !lock.holder) object.number("waiting", lock.waiting());
+  if (job.pause && !lock.status) object.number("waiting", lock.waiting());
   return object.json("servers",
                      json_array(lock.servers, std::bind_front(server_json, std::cref(job))));
 }
@@ -105,8 +105,8 @@ JsonObject lock_json(const job::Job& job, const job::Lock& lock) {
   const char* const state = kStates[static_cast<std::size_t>(lock.state)];
   object.text("state", job.is_only_paused(lock) ? "paused" : state);
 
-  if (lock.holder) {
-    const store::LockStatus& status = *lock.holder;
+  if (lock.status) {
+    const store::LockStatus& status = *lock.status;
     add_holder(object, job, status);
     object.json("fencing_token", status.has_valid_counter ? std::to_string(status.fence) : "null")
         .number("waiting", status.waiting);

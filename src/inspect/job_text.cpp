@@ -20,15 +20,15 @@ namespace {
 
 std::string key_text(const job::Job& job, const job::Lock& lock, const store::LockStatus& status) {
   if (!status.exists) return status.pause ? "paused" : "free";
-  return render::holder_text(status.holder, holder_of(job, status), status.remaining, lock.key);
+  return render::holder_text(status.token, holder_of(job, status), status.remaining, lock.key);
 }
 
 std::string state_text(const job::Job& job, const job::Lock& lock) {
   switch (lock.state) {
     case job::Lock::State::free:
-      return lock.holder ? "free; some servers still have an old key" : "free";
+      return lock.status ? "free; some servers still have an old key" : "free";
     case job::Lock::State::held:
-      return key_text(job, lock, *lock.holder);
+      return key_text(job, lock, *lock.status);
     case job::Lock::State::split:
       return "neither held nor free: the servers do not agree";
     case job::Lock::State::unknown:
@@ -127,7 +127,7 @@ std::string status_text(const job::Job& job) {
   }
 
   if (!job.is_only_paused(lock)) text += label + state_text(job, lock) + '\n';
-  if (lock.state == job::Lock::State::held) text += detail_line(details_text(job, *lock.holder));
+  if (lock.state == job::Lock::State::held) text += detail_line(details_text(job, *lock.status));
   if (job.server_count() > 1 || is_unknown) text += servers_text(job, lock);
   return text;
 }
@@ -141,8 +141,8 @@ std::vector<const job::Lock*> shown_slots(const job::Job& job) {
 }
 
 std::optional<store::Holder> holder_of(const job::Job& job, const store::LockStatus& status) {
-  std::optional<store::Holder> holder = store::parse_holder(status.holder);
-  const job::Run* const run = job.history.find(status.holder);
+  std::optional<store::Holder> holder = store::parse_holder(status.token);
+  const job::Run* const run = job.history.find(status.token);
   if (holder && run != nullptr) holder->since = run->started;
   return holder;
 }

@@ -25,20 +25,20 @@ void add_lock_rows(SparseTable& table, const job::Job& job) {
   };
 
   const job::Lock& lock = job.lock();
-  if (const std::optional<store::LockStatus>& status = lock.holder) {
+  if (const std::optional<store::LockStatus>& status = lock.status) {
     const std::string left = ends_in_cell(status->remaining);
-    if (const auto holder = store::parse_holder(status->holder)) {
+    if (const auto holder = store::parse_holder(status->token)) {
       const std::string pid = holder->finished ? "done" : std::to_string(holder->pid);
       table.add({printable(job.name), holder->host, pid, local_time(holder->since), left,
                  servers(lock.agreeing), render::printable_occurrence(lock.occurrence),
                  holder->user, holder->note});
-    } else if (const std::optional<store::Break> broken = store::parse_break(status->holder)) {
+    } else if (const std::optional<store::Break> broken = store::parse_break(status->token)) {
       const store::Holder& origin = broken->origin;
       table.add({printable(job.name), origin.host, "broken", local_time(origin.since), left,
                  servers(lock.agreeing), "", origin.user, origin.note});
     } else {
       const char* const who =
-          store::is_reservation(status->holder) ? "the next waiter" : "another program";
+          store::is_reservation(status->token) ? "the next waiter" : "another program";
       table.add({printable(job.name), who, "-", "-", left, servers(lock.agreeing)});
     }
   }
@@ -52,7 +52,7 @@ void add_lock_rows(SparseTable& table, const job::Job& job) {
 
 JsonObject list_json(const job::Job& job) {
   JsonObject object = lock_json(job, job.lock());
-  if (!job.lock().holder) {
+  if (!job.lock().status) {
     // Adds null holder members for a job that is only paused, so that all elements have them.
     for (const char* member : {"holder", "ends_in_ms", "token", "fencing_token", "waiting"})
       object.json(member, "null");
@@ -73,7 +73,7 @@ int list_locks(const config::Config& config, client::BatchClient& client, Log& l
   const auto show = [&](job::Job& job, bool may_miss_jobs) {
     job.mark_undecided_locks();
     const job::Lock& lock = job.lock();
-    if (lock.holder || job.pause) {
+    if (lock.status || job.pause) {
       warn_about_record(job, log);
       if (config.output.json) {
         JsonObject object = list_json(job);

@@ -9,7 +9,7 @@ namespace redlock::job {
 bool Lock::may_have_command() const {
   return std::ranges::any_of(servers, [](const Server& server) {
     if (!server.has_key()) return false;
-    const std::optional<store::Holder> origin = store::parse_holder(server.status->holder);
+    const std::optional<store::Holder> origin = store::parse_holder(server.status->token);
     return !origin || !origin->finished;
   });
 }
@@ -29,7 +29,7 @@ bool Lock::has_queue() const {
 
 bool Lock::is_running(std::string_view run) const {
   if (state == State::free) return false;
-  if (state == State::held) return holder->is_running(run);
+  if (state == State::held) return status->is_running(run);
   return std::ranges::any_of(servers, [run](const Server& server) {
     return server.status && server.status->is_running(run);
   });

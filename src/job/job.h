@@ -49,8 +49,9 @@ struct Lock {
   /// The lock's state on each server, in the order of the URLs.
   std::vector<Server> servers = {};
   State state = State::unknown;
-  /// The holder that most servers have, or nullopt if none has the key, and how many have it.
-  std::optional<store::LockStatus> holder = {};
+  /// The status of the token that most servers have, or nullopt if none has the key, and how many
+  /// have that token.
+  std::optional<store::LockStatus> status = {};
   std::size_t agreeing = 0;
   /// The holder's occurrence ID, not sanitized; empty if it has none.
   std::string occurrence = {};

@@ -85,28 +85,28 @@ Lock::Server server_of(const JobCopy& copy, std::uint32_t slot) {
   return {.name = copy.server, .status = std::move(status)};
 }
 
-/// Sets the holder and the state from `lock.servers`.
+/// Sets the status and the state from `lock.servers`.
 void count_votes(Lock& lock) {
   std::size_t replied = 0;
   std::size_t free = 0;
-  std::map<std::string, std::size_t> holders;
+  std::map<std::string, std::size_t> tokens;
   for (const Lock::Server& server : lock.servers) {
     if (server.status) ++replied;
     if (server.status && !server.has_key()) ++free;
 
     if (!server.has_key()) continue;
-    const std::size_t votes = ++holders[server.status->holder];
+    const std::size_t votes = ++tokens[server.status->token];
     if (votes <= lock.agreeing) continue;
     lock.agreeing = votes;
-    lock.holder = server.status;
+    lock.status = server.status;
   }
 
   // Takes the largest TTL, fencing token and queue length of the servers that have this holder.
   for (const Lock::Server& server : lock.servers) {
-    if (!server.has_key() || server.status->holder != lock.holder->holder) continue;
-    lock.holder->remaining = std::max(lock.holder->remaining, server.status->remaining);
-    lock.holder->fence = std::max(lock.holder->fence, server.status->fence);
-    lock.holder->waiting = std::max(lock.holder->waiting, server.status->waiting);
+    if (!server.has_key() || server.status->token != lock.status->token) continue;
+    lock.status->remaining = std::max(lock.status->remaining, server.status->remaining);
+    lock.status->fence = std::max(lock.status->fence, server.status->fence);
+    lock.status->waiting = std::max(lock.status->waiting, server.status->waiting);
   }
 
   const std::size_t quorum = core::quorum_of(lock.servers.size());
@@ -132,7 +132,7 @@ void merge_locks(const config::Config& config, Job& job, const JobCopies& copies
               .slot = slot};
     for (const JobCopy& copy : copies) lock.servers.push_back(server_of(copy, slot));
     count_votes(lock);
-    if (lock.holder) lock.occurrence = occurrence_of(lock.holder->holder, copies);
+    if (lock.status) lock.occurrence = occurrence_of(lock.status->token, copies);
 
     std::vector<Lock>& locks = configured.contains(slot) ? job.locks : job.other_slots;
     locks.push_back(std::move(lock));

@@ -82,7 +82,7 @@ OccurrenceStatus::State state_of(const OccurrenceStatus& occurrence, const Job& 
   if (!occurrence.problem.empty()) return unknown;
   if (starts.empty()) return not_started;
   if (is_running(starts.front(), job)) return running;
-  if (core::is_exhausted(starts, occurrence.max_starts, /*holders=*/{})) return exhausted;
+  if (core::is_exhausted(starts, occurrence.max_starts, /*holder_ids=*/{})) return exhausted;
   return starts.front().state == core::Start::State::failed ? failed : unfinished;
 }
 

@@ -166,7 +166,7 @@ bool add_unlisted_holders(RunHistory& history, const Job& job, std::size_t min_s
   bool added = false;
   for (const Lock* lock : job.all_locks()) {
     if (lock->agreeing < min_servers) continue;
-    const std::string& token = lock->holder->holder;
+    const std::string& token = lock->status->token;
     const std::optional<store::Holder> origin = store::parse_holder(token);
     if (!origin || history.find(token) != nullptr) continue;
 

@@ -127,7 +127,7 @@ class JobReader : public client::Pipeline {
       // Reads the lock first, because there is no history that would have to agree with it.
       read_lock(copy, copy.key, 0, [this, &copy] {
         store::LockStatus& lock = copy.locks[0];
-        if (store::parse_holder(lock.holder)) return read_occurrences(copy, false);
+        if (store::parse_holder(lock.token)) return read_occurrences(copy, false);
         // Without a prefix this may be any key, so one without a token and an expiry is no lock.
         if (config_.lock.prefix.empty() && lock.remaining.is_infinite()) lock.exists = false;
       });
@@ -351,7 +351,7 @@ class JobReader : public client::Pipeline {
     read_lock(copy, key, slot, [this, &copy, key, slot] {
       read_history(copy, key, [&copy, slot](const store::History& own) {
         const store::LockStatus& lock = copy.locks.at(slot);
-        const bool is_separate_job = lock.exists ? has_run(own, lock.holder) : own.fence > 0;
+        const bool is_separate_job = lock.exists ? has_run(own, lock.token) : own.fence > 0;
         if (is_separate_job) copy.locks.erase(slot);
       });
     });

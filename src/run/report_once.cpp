@@ -54,7 +54,7 @@ void report_once(const config::Config& config, const ProcessContext& context,
                         .once_per = incident.once_per,
                         .candidate = incident.message.empty() ? store::Reporter() : self,
                         .occurrence = config.lock.occurrence.id,
-                        .holder = incident.holder});
+                        .blocking_run = incident.blocking_run});
   }
 
   const std::vector<client::NoticeVote> votes =

@@ -45,7 +45,7 @@ redis::Command notice_command(const NoticeRequest& request) {
       {encode_field(request.candidate.run), std::to_string(to_unix(request.candidate.quiet_until)),
        encode_field(notice.cause), encode_field(notice.subject),
        std::to_string(to_unix(notice.time)), details, std::to_string(to_unix(request.since)),
-       encode_occurrence(request.occurrence), encode_field(request.holder),
+       encode_occurrence(request.occurrence), encode_field(request.blocking_run),
        request.once_per == OncePer::subject_and_cause ? "1" : "0"});
 }
 

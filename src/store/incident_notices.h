@@ -67,9 +67,9 @@ struct NoticeRequest {
   Reporter candidate = {};
   /// When the problem began. Older notices do not suppress this one.
   WallTime since = {};
-  /// Nothing is stored or reported if the run with the ID `holder` has started `occurrence`.
+  /// Nothing is stored or reported if the run with the ID `blocking_run` has started `occurrence`.
   std::string occurrence = {};
-  std::string holder = {};
+  std::string blocking_run = {};
 };
 
 redis::Command notice_command(const NoticeRequest& request);

@@ -71,7 +71,7 @@ bool has_types(const Reply& reply, const std::vector<Reply::Kind>& types) {
 /// Describes the holder of a key with this value, except for the time until it expires.
 core::KeyHolder holder_of(const Reply& value) {
   core::KeyHolder holder;
-  holder.token = value.text.substr(0, kMaxHolderBytes);
+  holder.token = value.text.substr(0, kMaxTokenBytes);
 
   if (parse_pause(holder.token)) {
     holder.is_pause = true;

@@ -16,8 +16,8 @@ Duration remaining_from(std::int64_t pttl) {
 }
 
 bool LockStatus::is_running(std::string_view run) const {
-  if (!holder.starts_with(run)) return false;
-  const std::optional<Holder> origin = parse_holder(holder);
+  if (!token.starts_with(run)) return false;
+  const std::optional<Holder> origin = parse_holder(token);
   return origin && !origin->finished;
 }
 
@@ -42,7 +42,7 @@ std::optional<LockStatus> parse_lock_status(const Reply& reply) {
     status.pause = {*origin, status.remaining};
     status.exists = false;
   }
-  status.holder = parts[1].text;
+  status.token = parts[1].text;
 
   const std::optional<std::uint64_t> counter = parse_integer<std::uint64_t>(parts[2].text);
   status.has_valid_counter = counter.has_value();
@@ -56,21 +56,22 @@ std::optional<LockStatus> parse_lock_status(const Reply& reply) {
   return status;
 }
 
-redis::Command take_over_command(const LockKey& key, const std::string& holder,
-                                 const Break& broken) {
-  return redis::eval_command(scripts::kTakeOver, {key.get()}, {holder, format_break(broken)});
+redis::Command replace_token_command(const LockKey& key, const std::string& token,
+                                     const Break& broken) {
+  return redis::eval_command(scripts::kReplaceToken, {key.get()}, {token, format_break(broken)});
 }
 
-redis::Command break_command(const LockKey& key, const LockKey& base_key, const std::string& holder,
-                             std::optional<std::size_t> slot) {
+redis::Command delete_and_notify_command(const LockKey& key, const LockKey& base_key,
+                                         const std::string& token,
+                                         std::optional<std::size_t> slot) {
   // An empty RESULT skips the history, because the holder records its own end.
   return redis::eval_command(scripts::kReleaseAndNotify,
                              {key.get(), key.get(), waiters_key(base_key)},
-                             {holder, "", "", slot ? ":" + std::to_string(*slot) : ""});
+                             {token, "", "", slot ? ":" + std::to_string(*slot) : ""});
 }
 
-redis::Command delete_command(const LockKey& key, const std::string& holder) {
-  return redis::eval_command(scripts::kRelease, {key.get(), key.get()}, {holder, "", ""});
+redis::Command delete_command(const LockKey& key, const std::string& token) {
+  return redis::eval_command(scripts::kRelease, {key.get(), key.get()}, {token, "", ""});
 }
 
 }  // namespace redlock::store

@@ -15,7 +15,7 @@
 namespace redlock::store {
 
 /// The scripts truncate a key's value to this many bytes.
-inline constexpr std::size_t kMaxHolderBytes = 512;
+inline constexpr std::size_t kMaxTokenBytes = 512;
 
 /// Converts a reply to PTTL: infinite for a key without an expiry, and zero for a missing key.
 Duration remaining_from(std::int64_t pttl);
@@ -27,7 +27,7 @@ struct LockStatus {
   /// The time until the key expires; infinite if it never does.
   Duration remaining;
   /// The key's value, possibly truncated; empty if the key is not a string.
-  std::string holder;
+  std::string token;
   /// The last fencing token issued; 0 if there is none.
   std::uint64_t fence = 0;
   /// Whether the fencing counter is missing or a number. If false, `fence` is unknown.
@@ -52,16 +52,16 @@ redis::Command single_key_status_command(const std::string& key);
 /// Parses the reply to status_command(); nullopt for an error or an unexpected reply.
 std::optional<LockStatus> parse_lock_status(const redis::Reply& reply);
 
-/// The command that replaces `holder` in `key` with `broken`, without changing when the key
-/// expires. Its reply is like that of break_command().
-redis::Command take_over_command(const LockKey& key, const std::string& holder,
-                                 const Break& broken);
-/// The command that deletes `key` if its value is still `holder`, and notifies the next waiter.
+/// The command that replaces `token` in `key` with `broken`, without changing when the key
+/// expires. Its reply is like that of delete_and_notify_command().
+redis::Command replace_token_command(const LockKey& key, const std::string& token,
+                                     const Break& broken);
+/// The command that deletes `key` if its value is still `token`, and notifies the next waiter.
 /// `slot` is the index of `key` if the lock has several slots. The scripts::Code of the reply is
 /// `ok` if the key was deleted and `not_found` if it did not exist. Any other means a new holder.
-redis::Command break_command(const LockKey& key, const LockKey& base_key, const std::string& holder,
-                             std::optional<std::size_t> slot);
-/// The command that deletes `key` if its value is still `holder`. It notifies no waiter.
-redis::Command delete_command(const LockKey& key, const std::string& holder);
+redis::Command delete_and_notify_command(const LockKey& key, const LockKey& base_key,
+                                         const std::string& token, std::optional<std::size_t> slot);
+/// The command that deletes `key` if its value is still `token`. It notifies no waiter.
+redis::Command delete_command(const LockKey& key, const std::string& token);
 
 }  // namespace redlock::store

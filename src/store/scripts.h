@@ -51,7 +51,7 @@ extern const char kRenew[];
 extern const char kRelease[];
 extern const char kReleaseAndNotify[];
 extern const char kRecordEnd[];
-extern const char kTakeOver[];
+extern const char kReplaceToken[];
 extern const char kRecordBreak[];
 extern const char kAcquireOnce[];
 extern const char kRenewOnce[];

@@ -51,7 +51,7 @@ JobCopy take_copy(std::string_view& text, const std::string& id) {
   const store::OccurrenceRecord record = store::parse_record(take_value(text), "key", id);
 
   JobCopy copy{.key = LockKey("lock:job"), .server = "server"};
-  if (status.holder == "down") {
+  if (status.token == "down") {
     copy.lock_failure = redis::transient("timeout");
     return copy;
   }
@@ -86,7 +86,7 @@ void check_lock(const Job& job, const JobCopies& copies) {
   const job::Lock& lock = job.lock();
   const auto is_free = [](const JobCopy& copy) { return !copy.locks.at(0).exists; };
   const auto has_holder = [&](const JobCopy& copy) {
-    return !is_free(copy) && copy.locks.at(0).holder == lock.holder.value().holder;
+    return !is_free(copy) && copy.locks.at(0).token == lock.status.value().token;
   };
   RR_ASSERT((lock.state == job::Lock::State::free) == on_quorum(copies, is_free));
   RR_ASSERT((lock.state == job::Lock::State::held) == on_quorum(copies, has_holder));

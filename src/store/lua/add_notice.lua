@@ -16,7 +16,7 @@ local DETAILS = ARGV[6]
 -- When the problem began. The quiet period of a notice from before that time does not apply.
 local SINCE = ARGV[7]
 local OCCURRENCE = ARGV[8]
-local HOLDER = ARGV[9]
+local BLOCKING_RUN = ARGV[9]
 -- Whether SUBJECT is reported again for another CAUSE; see store::OncePer.
 local PER_CAUSE = ARGV[10] == '1'
 
@@ -34,14 +34,14 @@ if is_error(text) and not is_wrong_type(text) then return text end
 local notices, others = split_record(text, id)
 if not notices then return {INVALID_RECORD} end
 
--- Reports nothing if the run HOLDER has since started OCCURRENCE. On a quorum, a run records its
+-- Reports nothing if the run BLOCKING_RUN has since started OCCURRENCE. On a quorum, a run records its
 -- start only after it has acquired the lock, so it first looks like other work.
 local starts = split_record(text, OCCURRENCE) or ''
 -- Only the run IDs are searched, because a host name can contain any text.
 starts = starts:gsub('@[^\t]*', '')
 -- A cancelled start does not count, because its run has not executed COMMAND.
 starts = starts:gsub('cancelled [^\t]*', '')
-if starts:find(' ' .. HOLDER .. '.', 1, true) then return {OK, '-', '0'} end
+if starts:find(' ' .. BLOCKING_RUN .. '.', 1, true) then return {OK, '-', '0'} end
 
 -- Even an unchanged record is written, so that --remind finds a server that rejects writes.
 local function store(record, run, quiet)

@@ -86,7 +86,7 @@ std::string describe(const job::JobCopy& copy) {
   const auto seconds = [](std::optional<Duration> span) { return span ? span->ms() / 1000 : -1; };
   const store::History& history = copy.history;
   std::string text =
-      fmt::format("lock '{}' {}\nhistory {} {} {}", copy.locks.at(0).holder, copy.locks.at(0).fence,
+      fmt::format("lock '{}' {}\nhistory {} {} {}", copy.locks.at(0).token, copy.locks.at(0).fence,
                   history.fence, seconds(history.success_age), history.is_full);
   if (copy.pause)
     text += fmt::format("\npause {} {}", to_unix(copy.pause->origin.since),

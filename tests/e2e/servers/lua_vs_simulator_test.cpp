@@ -550,7 +550,7 @@ class Sequence {
                                         .notice = notice,
                                         .candidate = {from_unix(60), run_id_of(run)},
                                         .occurrence = id,
-                                        .holder = run_id_of(holder)}));
+                                        .blocking_run = run_id_of(holder)}));
     const sim::Notice modelled{sim::run_name(run), notice.cause, id, sim::run_name(holder)};
     REQUIRE(normalize(node_.add_notice(modelled, id)) == store::parse_reporter(reply).value().run);
     node_.history().record_unknown(sim::run_name(holder));

@@ -55,7 +55,7 @@ void Mailbox::on_run_end(const Host& host, const core::Verdict& verdict) {
     const std::string& unfinished = incident.unfinished_run;
     const Mail::Kind kind = unfinished.empty() ? Mail::Kind::dropped : Mail::Kind::unfinished;
     const Notice notice{incidents.run, incident.notice.cause, incident.notice.subject,
-                        incident.holder};
+                        incident.blocking_run};
     report_once(host, incidents.servers, notice, {kind, host.index, id}, unfinished);
   }
 }

@@ -26,7 +26,7 @@ inline job::JobCopy failed_copy() {
 inline store::LockStatus key_with(const std::string& token) {
   store::LockStatus status;
   status.exists = !token.empty();
-  status.holder = token;
+  status.token = token;
   return status;
 }
 

@@ -30,7 +30,7 @@ store::HistoryEntry run_of(const std::string& id, std::int64_t began_ago,
 store::LockStatus lock_of(const std::string& id, std::int64_t since, const std::string& end = "") {
   store::LockStatus lock;
   lock.exists = true;
-  lock.holder = id + std::string(24, '0') + ".1@old:7:" + std::to_string(since) + end;
+  lock.token = id + std::string(24, '0') + ".1@old:7:" + std::to_string(since) + end;
   return lock;
 }
 

@@ -54,7 +54,7 @@ TEST_CASE("the longest remaining lease among the agreeing servers is reported") 
   copies[1].locks[0].remaining = Duration::seconds(9);
   const Lock lock = test::merged(copies).lock();
   CHECK(lock.agreeing == 2);
-  CHECK(lock.holder->remaining == Duration::seconds(9));
+  CHECK(lock.status->remaining == Duration::seconds(9));
 }
 
 }  // namespace

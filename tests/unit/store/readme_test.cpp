@@ -70,7 +70,7 @@ redis::Reply read_reply(const Example& example) {
 /// Parses the reply of status.lua, which truncates the value of the lock key.
 LockStatus status_of(const std::string& value, const std::string& counter = "0") {
   const std::optional<LockStatus> status = parse_lock_status(
-      array_reply({integer_reply(1000), text_reply(value.substr(0, kMaxHolderBytes)),
+      array_reply({integer_reply(1000), text_reply(value.substr(0, kMaxTokenBytes)),
                    text_reply(counter), integer_reply(0)}));
   REQUIRE(status);
   return *status;
@@ -236,7 +236,7 @@ void check_pause_by_glob(const Example& example) {
   CHECK(status.pause->origin.since == from_unix(1798331873));
 
   std::string_view lines = example.text;
-  CHECK(take_field(lines, "\n").size() == kMaxHolderBytes);
+  CHECK(take_field(lines, "\n").size() == kMaxTokenBytes);
   for (const auto& [glob, note] : {std::pair("b*", "freeze"), {"", "upgrade"}}) {
     CHECK(parse_integer<std::int64_t>(take_field(lines, " ")));
     CHECK(std::string(take_field(lines, " ")) == glob);
