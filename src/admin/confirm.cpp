@@ -13,7 +13,7 @@ namespace redlock::admin {
 
 int confirm(const config::Config& config, const std::string& action, const std::string& question,
             Log& log) {
-  if (config.inspect.assume_yes) return 0;
+  if (config.admin.assume_yes) return 0;
   if (::isatty(STDIN_FILENO) != 1) {
     log.error("stdin is not a terminal: use --yes to " + action);
     return config::kExitUsage;

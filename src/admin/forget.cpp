@@ -160,7 +160,7 @@ int forget_job(const config::Config& config, client::BatchClient& client, Log& l
                    "occurrences can then run again.",
                    log);
   }
-  if (code == 0 && !config.inspect.assume_yes) {
+  if (code == 0 && !config.admin.assume_yes) {
     // Reads again, because a run may have started during the prompt.
     job = read_job_to_forget(config, client);
     code = check_forgettable(job, log);

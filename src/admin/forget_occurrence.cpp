@@ -223,7 +223,7 @@ int forget_occurrence(const config::Config& config, client::BatchClient& client,
     const std::string question =
         fmt::format("Forget the attempts of {}{}? It can then run again.", name, cooldown);
     code = confirm(config, "forget the occurrence", question, log);
-    if (code == 0 && !config.inspect.assume_yes) {
+    if (code == 0 && !config.admin.assume_yes) {
       // Reads again, because a run may have started during the prompt.
       stored = read_stored_occurrence(config, client);
       code = check_cancellable(config, stored, log);

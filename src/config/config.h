@@ -179,12 +179,16 @@ struct InspectConfig {
   Duration outage_wait = Duration::infinite();
   /// --metrics-file on the command line, as an absolute path; empty if it was not given.
   std::string metrics_file;
-  /// The value of --pause; may be infinite.
-  Duration pause;
-  /// --break and --forget do not prompt for confirmation.
-  bool assume_yes = false;
 
   bool is_monitor() const { return within || overdue; }
+};
+
+/// The settings of the actions that change jobs.
+struct AdminConfig {
+  /// The value of --pause; may be infinite.
+  Duration pause;
+  /// --yes: --break and --forget do not prompt, and --resume ends the pauses of all users.
+  bool assume_yes = false;
 };
 
 /// Where the settings come from, for --check.
@@ -203,6 +207,7 @@ struct Config {
   TreeConfig tree;
   OutputConfig output;
   InspectConfig inspect;
+  AdminConfig admin;
   /// Messages about input that is suspicious, but may be intended. They are logged as warnings
   /// before the action; an evident mistake is a usage error instead.
   std::vector<std::string> warnings;
