@@ -131,6 +131,7 @@ std::optional<TestCgroup> TestCgroup::with_cpu(int percent) {
     TestCgroup cgroup(mount);
     REQUIRE(write_control_file(cgroup.file("cpu.cfs_period_us"), std::to_string(kPeriod)));
     REQUIRE(write_control_file(cgroup.file("cpu.cfs_quota_us"), quota));
+    REQUIRE(write_control_file(cgroup.file("cpu.shares"), "102400"));
     return cgroup;
   }
   const std::string mount = unified_mount();
@@ -140,6 +141,7 @@ std::optional<TestCgroup> TestCgroup::with_cpu(int percent) {
   TestCgroup cgroup(mount);
   if (!write_control_file(cgroup.file("cpu.max"), quota + " " + std::to_string(kPeriod)))
     return std::nullopt;
+  REQUIRE(write_control_file(cgroup.file("cpu.weight"), "10000"));
   return cgroup;
 }
 

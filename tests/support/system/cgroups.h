@@ -15,8 +15,9 @@ class TestCgroup {
  public:
   /// Creates a v2 cgroup, or fails the test. Requires root.
   static TestCgroup unified();
-  /// Creates a v1 or v2 cgroup limited to `percent` of one CPU. Returns nullopt if the controller
-  /// is unavailable, as in a container whose root cgroup contains processes.
+  /// Creates a v1 or v2 cgroup that gets `percent` of one CPU: no more, by its quota, and no less
+  /// on a busy machine, by 100 times the default weight. Returns nullopt if the controller is
+  /// unavailable, as in a container whose root cgroup contains processes.
   static std::optional<TestCgroup> with_cpu(int percent);
 
   TestCgroup(TestCgroup&& other) noexcept;
