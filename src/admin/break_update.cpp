@@ -2,7 +2,7 @@
 #include "admin/break.h"
 #include "os/identity.h"
 #include "store/keys.h"
-#include "store/scripts.h"
+#include "store/script_code.h"
 
 namespace redlock::admin {
 
@@ -54,13 +54,13 @@ void BreakUpdate::remove(const job::Job& job, const job::Lock& lock, const std::
 
 void BreakUpdate::on_reply(const redis::Reply& reply, const job::Lock& lock,
                            const std::string& token) {
-  using store::scripts::Code;
-  const std::optional<Code> code = store::scripts::code_of(reply);
+  using store::ScriptCode;
+  const std::optional<ScriptCode> code = store::code_of(reply);
   if (!code) failure = redis::classify_unexpected(reply);
-  if (code && code != Code::ok && code != Code::not_found) changed.insert(lock.slot);
+  if (code && code != ScriptCode::ok && code != ScriptCode::not_found) changed.insert(lock.slot);
 
   const std::optional<store::Holder> holder = store::parse_holder(token);
-  if (code != Code::ok || !holder || holder->finished) return;
+  if (code != ScriptCode::ok || !holder || holder->finished) return;
   // Records the break in the histories of both NAME#N and NAME: the key may be a job or a slot.
   record_break(lock.key, token);
   if (const auto slot = store::split_slot(lock.key)) record_break(slot->first, token);

@@ -16,6 +16,7 @@
 #include "job/read_job.h"
 #include "render/holder_text.h"
 #include "render/occurrence_text.h"
+#include "store/forget.h"
 #include "store/keys.h"
 
 namespace redlock::admin {
@@ -26,13 +27,11 @@ class ForgetUpdate : public WritePipeline {
   /// Deletes `job` from one server. It must have been read from there, and have no running holder.
   ForgetUpdate(const config::Config& config, const job::Job& job, std::size_t index)
       : WritePipeline(config) {
-    update(redis::eval_command(store::scripts::kForgetOccurrences,
-                               {job.key.get(), store::occurrence_key(job.key)}),
-           [this, &job, index](store::scripts::Code code) {
-             started = code == store::scripts::Code::held;
-             had_record = code == store::scripts::Code::ok;
-             if (!started) forget_runs(job, index);
-           });
+    update(store::forget_record_command(job.key), [this, &job, index](store::ScriptCode code) {
+      started = code == store::ScriptCode::held;
+      had_record = code == store::ScriptCode::ok;
+      if (!started) forget_runs(job, index);
+    });
   }
 
   /// A run has acquired the lock in the meantime, so nothing was deleted.
@@ -49,8 +48,8 @@ class ForgetUpdate : public WritePipeline {
     }
 
     forget_archives(job.key);
-    forget_history(store::history_key(job.key, store::HistoryKey::standard), fence);
-    forget_history(store::history_key(job.key, store::HistoryKey::tagged), 0);
+    update(store::forget_history_command(job.key, store::HistoryKey::standard, fence));
+    update(store::forget_history_command(job.key, store::HistoryKey::tagged, 0));
   }
 
   /// Deletes the archives with one script each, as a migration can put them on different nodes.
@@ -58,14 +57,10 @@ class ForgetUpdate : public WritePipeline {
     for (std::uint32_t number = 0; number < store::kArchives; ++number) {
       // A denial is ignored, because a job without occurrences needs no access to the archives.
       update(
-          redis::eval_command(store::scripts::kForgetArchive, {store::archive_key(key, number)}),
-          [this](store::scripts::Code code) { had_record |= code == store::scripts::Code::ok; },
+          store::forget_archive_command(key, number),
+          [this](store::ScriptCode code) { had_record |= code == store::ScriptCode::ok; },
           Access::optional);
     }
-  }
-
-  void forget_history(const std::string& key, std::uint64_t fence) {
-    update(redis::eval_command(store::scripts::kForgetHistory, {key}, {std::to_string(fence)}));
   }
 };
 

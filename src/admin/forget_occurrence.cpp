@@ -17,6 +17,7 @@
 #include "inspect/output.h"
 #include "job/read_job.h"
 #include "render/occurrence_text.h"
+#include "store/forget.h"
 #include "store/keys.h"
 #include "store/occurrences.h"
 
@@ -111,31 +112,23 @@ class CancelUpdate : public WritePipeline {
     // Deletes the retained lock first. After the starts are cancelled, a repeated --forget could no
     // longer tell that it belongs to this occurrence.
     update(store::delete_command(config.lock.key, lock.status.value().token),
-           [this](store::scripts::Code) { cancel_starts(); });
+           [this](store::ScriptCode) { cancel_starts(); });
   }
 
  private:
   void cancel_starts() {
-    const config::LockConfig& lock = config().lock;
-    cancel_in(store::occurrence_key(lock.key), /*is_archive=*/false);
-    cancel_in(store::archive_key(lock.key, lock.occurrence.id), /*is_archive=*/true);
+    cancel_in(store::StartsKey::record, Access::required);
+    cancel_in(store::StartsKey::archive, Access::optional);
   }
 
-  void cancel_in(const std::string& key, bool is_archive) {
-    std::string text;
-    for (core::Start start : starts_) {
-      start.state = core::Start::State::cancelled;
-      if (is_archive) start.token = store::without_note(start.token);
-      text += '\t' + store::format_start(start);
-    }
-
-    const std::string id = store::encode_occurrence(config().lock.occurrence.id);
-    const auto on_code = [this, key](store::scripts::Code code) {
-      if (code != store::scripts::Code::ok)
-        failure = redis::failed(store::invalid_record_text(key));
+  void cancel_in(store::StartsKey which, Access access) {
+    const config::LockConfig& lock = config().lock;
+    const std::string key = store::starts_key(lock.key, lock.occurrence.id, which);
+    const auto on_code = [this, key](store::ScriptCode code) {
+      if (code != store::ScriptCode::ok) failure = redis::failed(store::invalid_record_text(key));
     };
-    const Access access = is_archive ? Access::optional : Access::required;
-    update(redis::eval_command(store::scripts::kCancelStarts, {key}, {id, text}), on_code, access);
+    update(store::cancel_starts_command(lock.key, lock.occurrence.id, which, starts_), on_code,
+           access);
   }
 
   const core::Starts& starts_;

@@ -19,7 +19,7 @@ namespace {
 /// server, and about 3 KiB per job and round trip.
 constexpr std::size_t kPausesPerPage = 500;
 
-using store::scripts::Code;
+using store::ScriptCode;
 
 /// The result for one job on one server.
 struct ServerPause : store::PauseReply {
@@ -45,9 +45,9 @@ class PauseUpdate : public WritePipeline {
     const std::string key = store::pause_key(target.key);
     update(command(key), job.error, [this, &target, &job, key](const redis::Reply& reply) {
       job = {store::parse_pause_reply(reply)};
-      if (job.code == Code::held && !change_.resumes) {
+      if (job.code == ScriptCode::held && !change_.resumes) {
         job.error = redis::misconfigured(store::invalid_pause_text(key));
-      } else if (job.code == Code::too_many_pauses) {
+      } else if (job.code == ScriptCode::too_many_pauses) {
         job.error = redis::misconfigured(fmt::format(
             "a job already has the maximum of {} pauses by {}; end one of them (see --status)",
             reply.elements.back().integer, change_.glob.empty() ? "name" : "pattern"));
@@ -61,8 +61,8 @@ class PauseUpdate : public WritePipeline {
     const auto on_reply = [this, &target, &job](const redis::Reply& reply) {
       const store::PauseReply copy = store::parse_pause_reply(reply);
       if (job.pauses.empty()) job.pauses = copy.pauses;
-      if (copy.code == Code::ok) job.code = Code::ok;
-      if (job.code != Code::ok) return;
+      if (copy.code == ScriptCode::ok) job.code = ScriptCode::ok;
+      if (job.code != ScriptCode::ok) return;
 
       // An error is ignored, because the pause is in effect, and a refused run leaves a mark too.
       const Duration remaining = job.pauses.empty() ? Duration() : job.pauses.front().remaining;
@@ -94,7 +94,7 @@ PauseResult merge_updates(const PauseChange& change, const std::list<PauseUpdate
     const ServerPause& job = update.jobs[position];
     const std::optional<redis::Failure>& failure = update.failure ? update.failure : job.error;
     if (failure) failed.push_back({update.server_index, update.server, *failure});
-    if (job.code == Code::ok) result.is_changed = true;
+    if (job.code == ScriptCode::ok) result.is_changed = true;
     result.earlier.append_range(job.earlier);
     if (failure || job.pauses.empty()) continue;
 

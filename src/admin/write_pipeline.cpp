@@ -13,7 +13,7 @@ void WritePipeline::update(redis::Command script, std::optional<redis::Failure>&
   send(std::move(script), [=, this, &error](const redis::Reply& reply) {
     const bool is_denied = redis::is_key_denied(reply.text);
     if (error || (is_denied && access == Access::optional)) return;
-    if (!store::scripts::code_of(reply)) {
+    if (!store::code_of(reply)) {
       error = redis::classify_unexpected(reply);
       if (is_denied) error->reason += "; see PERMISSIONS in redlock-run-servers(7)";
       return;
@@ -26,7 +26,7 @@ void WritePipeline::update(redis::Command script, std::optional<redis::Failure>&
 
 void WritePipeline::update(redis::Command script, OnCode on_code, Access access) {
   const auto on_reply = [on_code = std::move(on_code)](const redis::Reply& reply) {
-    if (on_code) on_code(store::scripts::Code{reply.elements[0].integer});
+    if (on_code) on_code(store::code_of(reply).value());
   };
   update(std::move(script), failure, on_reply, access);
 }

@@ -7,7 +7,7 @@
 
 #include "client/batch_client.h"
 #include "config/config.h"
-#include "store/scripts.h"
+#include "store/script_code.h"
 
 namespace redlock::admin {
 
@@ -16,7 +16,7 @@ class WritePipeline : public client::Pipeline {
   explicit WritePipeline(const config::Config& config)
       : Pipeline(Routing::sticky), config_(config) {}
 
-  using OnCode = std::function<void(store::scripts::Code)>;
+  using OnCode = std::function<void(store::ScriptCode)>;
   /// With `optional`, it is not an error if the ACL denies the script's key.
   enum class Access { required, optional };
   /// Sends a script whose reply is {CODE, ...}. Any other reply is stored in `error`, which must

@@ -13,7 +13,7 @@
 #include "job/scan_keys.h"
 #include "os/clock.h"
 #include "redis/errors.h"
-#include "store/scripts.h"
+#include "store/probes.h"
 
 namespace redlock::check {
 namespace {
@@ -144,7 +144,7 @@ void MasterCheck::probe_commands(bool with_queue) {
     }
     on_commands(reply);
   };
-  send(redis::eval_command(store::scripts::kCheckCommands, keys, {scratch_channel(key)}), on_reply);
+  send(store::check_commands_command(keys, scratch_channel(key)), on_reply);
 }
 
 void MasterCheck::probe_cluster() {
@@ -166,7 +166,7 @@ redis::Command MasterCheck::declare_keys(store::HistoryKey history) const {
   for (const LockKey& slot : slots) keys.push_back(slot.get());
   if (history != store::HistoryKey::none)
     keys.insert(keys.begin() + 1, store::history_key(key, history));
-  return redis::eval_command(store::scripts::kCheckKeys, keys);
+  return store::check_keys_command(keys);
 }
 
 void MasterCheck::on_keys(Access access, const Reply& reply) {

@@ -5,7 +5,7 @@
 #include <string_view>
 
 #include "os/entropy.h"
-#include "store/scripts.h"
+#include "store/probes.h"
 
 namespace redlock::check {
 namespace {
@@ -46,7 +46,7 @@ LockKey other_lock_key(const std::string& prefix) {
 }
 
 redis::Command declare_key(const LockKey& key, const std::string& auxiliary_key) {
-  return redis::eval_command(store::scripts::kCheckKeys, {key.get(), auxiliary_key});
+  return store::check_keys_command({key.get(), auxiliary_key});
 }
 
 }  // namespace redlock::check

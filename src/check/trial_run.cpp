@@ -22,6 +22,7 @@
 #include "redis/errors.h"
 #include "store/history.h"
 #include "store/lease_replies.h"
+#include "store/probes.h"
 
 namespace redlock::check {
 namespace {
@@ -40,15 +41,13 @@ class KeyRemoval : public client::Pipeline {
  protected:
   KeyRemoval() : Pipeline(Routing::follow) {}
 
-  /// Deletes `keys`, with a script each: some proxies accept only EVAL, and the ACL may deny a key.
+  /// Deletes `keys`, with a command each, because the ACL may deny a key.
   void remove(const std::set<std::string>& keys) {
     for (const std::string& key : keys) {
-      send(redis::eval_command("return redis.call('DEL', KEYS[1])", {key}),
-           [this](const redis::Reply& reply) {
-             if (reply.kind == redis::Reply::Kind::error &&
-                 !redis::rejects_script_or_keys(reply.text))
-               has_failed_ = true;
-           });
+      send(store::remove_key_command(key), [this](const redis::Reply& reply) {
+        if (reply.kind == redis::Reply::Kind::error && !redis::rejects_script_or_keys(reply.text))
+          has_failed_ = true;
+      });
     }
   }
 

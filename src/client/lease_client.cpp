@@ -1,7 +1,6 @@
 #include "client/lease_client.h"
 
 #include <algorithm>
-#include <charconv>
 #include <utility>
 
 #include "base/assert.h"
@@ -24,16 +23,6 @@ constexpr const char* kRoleDenied =
 constexpr const char* kSlotsDenied =
     "CLUSTER SLOTS is denied: there is no fallback if the nodes in the URL fail; allow it in the "
     "ACL (+cluster|slots)";
-
-/// Parses TURNS[:SLOT], which a release publishes to a waiter. TURNS is one digit.
-LeaseClient::Notification parse_notification(const std::string& message) {
-  LeaseClient::Notification notification;
-  const char* const end = message.data() + message.size();
-  const auto turns = std::from_chars(message.data(), end, notification.turns);
-  if (turns.ptr != end && *turns.ptr == ':') std::from_chars(turns.ptr + 1, end, notification.slot);
-  notification.turns = std::min(notification.turns, 9U);
-  return notification;
-}
 
 /// Whether the request maintains a granted lease, or records the end of its run.
 bool serves_lease(const core::Request& request) {
@@ -174,7 +163,7 @@ void LeaseClient::on_events(const redis::Session::Events& events) {
   if (events.ready) on_ready();
   for (const Reply& reply : events.replies) on_reply(reply);
   for (const std::string& message : events.messages) {
-    sinks_.notification(parse_notification(message));
+    sinks_.notification(store::parse_notification(message));
   }
 
   if (drop_reason_) {

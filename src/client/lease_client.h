@@ -48,17 +48,11 @@ class LeaseClient {
     suspect,  ///< up, but the replies suggest that the server cannot hold locks
   };
 
-  /// A wait queue message: try to acquire `slot` after `turns` times core::kTurnDuration.
-  struct Notification {
-    std::uint32_t turns = 0;
-    std::uint32_t slot = 0;
-  };
-
   /// All callbacks must be set. They run in send() or the event loop, and must not call the client.
   struct Sinks {
     std::function<void(core::RequestId, core::Outcome)> outcome;
     std::function<void(Link)> link;
-    std::function<void(const Notification&)> notification;
+    std::function<void(const store::Notification&)> notification;
     /// Receives a warning about a missing permission or the eviction policy, possibly repeatedly.
     std::function<void(const std::string& text)> warning;
   };

@@ -7,7 +7,7 @@
 #include "redis/errors.h"
 #include "store/keys.h"
 #include "store/occurrences.h"
-#include "store/scripts.h"
+#include "store/script_code.h"
 
 namespace redlock::client {
 
@@ -27,15 +27,15 @@ store::ParsedReply parse_script_reply(const redis::Url& url, const store::LeaseP
                                                    : store::parse_reply(request.kind, reply);
   parsed.outcome.key_denied = redis::is_key_denied(reply.text);
 
-  const store::scripts::Code code{reply.elements.empty() ? 0 : reply.elements[0].integer};
+  const std::optional<store::ScriptCode> code = store::code_of(reply);
   if (parsed.outcome.reply_code == core::ReplyCode::misconfigured &&
-      code == store::scripts::Code::invalid_counter) {
+      code == store::ScriptCode::invalid_counter) {
     parsed.outcome.reason =
         fmt::format("the key '{}' does not contain a valid counter; delete or rename it",
                     printable(store::fence_key(lease.key_of(request.attempt))));
   } else if (parsed.outcome.reply_code == core::ReplyCode::invalid_record &&
              reply.elements.size() == 1) {  // a longer reply has the server's own error text
-    const bool in_archive = code == store::scripts::Code::invalid_archive;
+    const bool in_archive = code == store::ScriptCode::invalid_archive;
     const std::string key = in_archive ? store::archive_key(lease.key, lease.occurrence)
                                        : store::occurrence_key(lease.key);
     parsed.outcome.reason = store::invalid_record_text(key);

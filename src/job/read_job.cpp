@@ -9,8 +9,9 @@
 
 #include "base/printable.h"
 #include "os/clock.h"
+#include "store/counters.h"
 #include "store/keys.h"
-#include "store/scripts.h"
+#include "store/script_code.h"
 
 namespace redlock::job {
 namespace {
@@ -255,7 +256,7 @@ class JobReader : public client::Pipeline {
     copy.pauses = {{longest}};
     send(store::read_pauses_command(key, os::wall_now_ms()),
          [&copy, key](const redis::Reply& reply) {
-           if (!store::scripts::code_of(reply))
+           if (!store::code_of(reply))
              return set_read_failure(copy.detail_failure, key, "pause", reply);
 
            // Keeps `longest` if it has just ended, so that the list agrees with `copy.pause`.
@@ -310,9 +311,8 @@ class JobReader : public client::Pipeline {
   /// Reads every slot that has a fencing counter, which means that it was ever used. There is no
   /// shortcut, because runs choose a slot at random and do not store the number of slots.
   void find_slots(JobCopy& copy) {
-    std::vector<std::string> counters;
-    for (std::uint32_t slot = 1; slot <= store::kMaxSlots; ++slot)
-      counters.push_back(store::fence_key(key_of_slot(config_, copy.key, slot)));
+    const std::vector<LockKey> slots =
+        store::slot_keys(copy.key, store::kMaxSlots, config_.servers.has_cluster());
 
     const auto on_reply = [this, &copy](const redis::Reply& reply) {
       for (const redis::Reply& position : reply.elements) {
@@ -328,7 +328,7 @@ class JobReader : public client::Pipeline {
       if (!rejected && !copy.lock_failure) copy.lock_failure = redis::classify_unexpected(reply);
     };
 
-    send(redis::eval_command(store::scripts::kFindKeys, counters), on_reply);
+    send(store::find_used_command(slots), on_reply);
   }
 
   /// Like find_slots(), with one command for each slot.
@@ -336,7 +336,7 @@ class JobReader : public client::Pipeline {
     for (std::uint32_t slot = 1; slot <= store::kMaxSlots; ++slot) {
       const LockKey key = key_of_slot(config_, copy.key, slot);
       send({"PTTL", store::fence_key(key)}, [this, &copy, key](const redis::Reply& reply) {
-        if (reply.integer != store::scripts::kPttlNoKey && !redis::is_key_denied(reply.text))
+        if (reply.integer != redis::kPttlNoKey && !redis::is_key_denied(reply.text))
           read_possible_slot(copy, key);
       });
     }

@@ -22,12 +22,8 @@ struct Reply {
 /// A command name and its arguments.
 using Command = std::vector<std::string>;
 
-inline Command eval_command(const char* script, const std::vector<std::string>& keys,
-                            const std::vector<std::string>& arguments = {}) {
-  Command command{"EVAL", script, std::to_string(keys.size())};
-  command.append_range(keys);
-  command.append_range(arguments);
-  return command;
-}
+/// The negative replies to PTTL.
+inline constexpr std::int64_t kPttlNoExpiry = -1;
+inline constexpr std::int64_t kPttlNoKey = -2;
 
 }  // namespace redlock::redis

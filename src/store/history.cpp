@@ -99,8 +99,8 @@ Duration current_clock(Duration updated_at, Duration ttl, std::string_view entri
 
 std::vector<redis::Command> for_each_history(const char* script, const LockKey& key,
                                              const std::vector<std::string>& arguments = {}) {
-  return {redis::eval_command(script, {history_key(key, HistoryKey::standard)}, arguments),
-          redis::eval_command(script, {history_key(key, HistoryKey::tagged)}, arguments)};
+  return {scripts::call(script, {history_key(key, HistoryKey::standard)}, arguments),
+          scripts::call(script, {history_key(key, HistoryKey::tagged)}, arguments)};
 }
 
 }  // namespace
@@ -162,13 +162,13 @@ std::optional<core::PastRun> parse_previous_run(std::string_view text) {
 }
 
 redis::Command history_command(const LockKey& key, HistoryKey which) {
-  return redis::eval_command(scripts::kReadHistory, {history_key(key, which)});
+  return scripts::call(scripts::kReadHistory, {history_key(key, which)});
 }
 
 std::optional<History> parse_history(const redis::Reply& reply) {
   const auto& parts = reply.elements;
   if (reply.kind != redis::Reply::Kind::array || parts.size() != 2) return std::nullopt;
-  if (parts[1].integer == scripts::kPttlNoKey) return History();
+  if (parts[1].integer == redis::kPttlNoKey) return History();
 
   std::string_view text = parts[0].text;
   if (!text.ends_with('\n')) return std::nullopt;

@@ -40,7 +40,7 @@ redis::Command notice_command(const NoticeRequest& request) {
   const Notice& notice = request.notice;
   const std::string details = fmt::format("{} {} {}", name_of(notice.kind),
                                           encode_field(notice.host), encode_field(notice.detail));
-  return redis::eval_command(
+  return scripts::call(
       scripts::kAddNotice, {occurrence_key(request.key)},
       {encode_field(request.candidate.run), std::to_string(to_unix(request.candidate.quiet_until)),
        encode_field(notice.cause), encode_field(notice.subject),

@@ -13,7 +13,7 @@
 #include "store/lock_status.h"
 #include "store/occurrences.h"
 #include "store/pause.h"
-#include "store/scripts.h"
+#include "store/script_code.h"
 
 namespace redlock::store {
 namespace {
@@ -23,7 +23,6 @@ using core::ReplyCode;
 using core::RequestKind;
 using redis::Failure;
 using redis::Reply;
-using scripts::Code;
 
 Outcome make_outcome(ReplyCode reply_code, std::string reason = {}) {
   Outcome outcome;
@@ -152,7 +151,7 @@ ParsedReply parse_held(const Reply& reply) {
   for (std::size_t i = slots; i < types.size(); i += 2) {
     const Outcome slot = held_by(ReplyCode::held, reply.elements[i], reply.elements[i + 1]);
     outcome.holder.is_pause = outcome.holder.is_pause && slot.holder.is_pause;
-    if (reply.elements[i].integer == scripts::kPttlNoKey) {
+    if (reply.elements[i].integer == redis::kPttlNoKey) {
       outcome.holder.slots.emplace_back();
       continue;
     }
@@ -172,25 +171,25 @@ std::string describe_uptime(std::int64_t uptime) {
                      printable(Duration() - Duration::seconds(uptime)));
 }
 
-ParsedReply parse_acquire(Code code, const Reply& reply) {
-  if (code == Code::ok) return parse_granted(reply);
-  if (code == Code::held) return parse_held(reply);
-  if (code == Code::stale_attempt && has_types(reply, {kInteger})) {
+ParsedReply parse_acquire(ScriptCode code, const Reply& reply) {
+  if (code == ScriptCode::ok) return parse_granted(reply);
+  if (code == ScriptCode::held) return parse_held(reply);
+  if (code == ScriptCode::stale_attempt && has_types(reply, {kInteger})) {
     return {make_outcome(ReplyCode::failed, "a newer attempt of this run holds the key")};
   }
-  if (code == Code::invalid_counter && has_types(reply, {kInteger})) {
+  if (code == ScriptCode::invalid_counter && has_types(reply, {kInteger})) {
     return {make_outcome(ReplyCode::misconfigured,
                          "the fencing counter key ({KEY}:fence) does not contain a valid counter; "
                          "delete or rename it")};
   }
-  if (code == Code::shared_record && has_types(reply, {kInteger})) {
+  if (code == ScriptCode::shared_record && has_types(reply, {kInteger})) {
     return {make_outcome(ReplyCode::misconfigured,
                          "the occurrence record belongs to a job whose name differs only by "
                          "enclosing braces; choose another NAME, or use --forget if that job is "
                          "retired")};
   }
 
-  if (code == Code::below_min_uptime && has_types(reply, {kInteger, kInteger})) {
+  if (code == ScriptCode::below_min_uptime && has_types(reply, {kInteger, kInteger})) {
     const std::string cause = describe_uptime(reply.elements[1].integer);
     return {make_outcome(ReplyCode::below_min_uptime,
                          cause + ", so --min-uptime excludes it from the quorum")};
@@ -198,34 +197,35 @@ ParsedReply parse_acquire(Code code, const Reply& reply) {
   return unexpected();
 }
 
-ParsedReply parse_renew(Code code, const Reply& reply) {
+ParsedReply parse_renew(ScriptCode code, const Reply& reply) {
   const bool has_start = has_types(reply, {kInteger, kInteger, kText});
-  if (code == Code::ok && (has_start || has_types(reply, {kInteger, kInteger}))) {
+  if (code == ScriptCode::ok && (has_start || has_types(reply, {kInteger, kInteger}))) {
     Outcome outcome = make_outcome(ReplyCode::granted);
     if (has_start) outcome.diagnostics.evicted = reply.elements[2].text;
     outcome.raised = reply.elements[1].integer == 1;
     return {std::move(outcome)};
   }
 
-  if (code == Code::held && has_types(reply, {kInteger, kInteger, kText})) {
+  if (code == ScriptCode::held && has_types(reply, {kInteger, kInteger, kText})) {
     return {held_by(ReplyCode::foreign, reply.elements[1], reply.elements[2]),
             FollowUp::confirm_absence};
   }
-  if (code == Code::wrong_type && has_types(reply, {kInteger})) return absent(ReplyCode::foreign);
-  if (code == Code::not_found && has_types(reply, {kInteger})) return absent(ReplyCode::gone);
+  if (code == ScriptCode::wrong_type && has_types(reply, {kInteger}))
+    return absent(ReplyCode::foreign);
+  if (code == ScriptCode::not_found && has_types(reply, {kInteger})) return absent(ReplyCode::gone);
   return unexpected();
 }
 
-ParsedReply parse_release(Code code, const Reply& reply) {
-  if (code == Code::held && has_types(reply, {kInteger, kInteger, kText})) {
+ParsedReply parse_release(ScriptCode code, const Reply& reply) {
+  if (code == ScriptCode::held && has_types(reply, {kInteger, kInteger, kText})) {
     return {held_by(ReplyCode::foreign, reply.elements[1], reply.elements[2]),
             FollowUp::confirm_absence};
   }
 
   if (!has_types(reply, {kInteger})) return unexpected();
-  if (code == Code::ok) return {make_outcome(ReplyCode::granted)};
-  if (code == Code::held) return absent(ReplyCode::foreign);
-  if (code == Code::not_found) return absent(ReplyCode::gone);
+  if (code == ScriptCode::ok) return {make_outcome(ReplyCode::granted)};
+  if (code == ScriptCode::held) return absent(ReplyCode::foreign);
+  if (code == ScriptCode::not_found) return absent(ReplyCode::gone);
   return unexpected();
 }
 
@@ -237,7 +237,7 @@ ParsedReply parse_queue(const Reply& reply) {
   if (!ticket || ahead < 0) return unexpected();
 
   Outcome outcome = held_by(ReplyCode::held, reply.elements[0], reply.elements[1]);
-  if (reply.elements[0].integer == scripts::kPttlNoKey) outcome.reply_code = ReplyCode::gone;
+  if (reply.elements[0].integer == redis::kPttlNoKey) outcome.reply_code = ReplyCode::gone;
   outcome.queue_entry = {
       .ticket = *ticket, .ahead = static_cast<std::uint64_t>(ahead), .subscribed = *ticket > 0};
   outcome.reason = redis::server_error_text(reply.elements[4].text);
@@ -248,14 +248,14 @@ ParsedReply parse_queue(const Reply& reply) {
 
 ParsedReply parse_reply(RequestKind kind, const Reply& reply) {
   if (reply.kind == Reply::Kind::error) return parse_error(reply);
-  const std::optional<Code> code = scripts::code_of(reply);
+  const std::optional<ScriptCode> code = code_of(reply);
   if (!code) return unexpected();
 
-  const bool invalid = code == Code::invalid_record || code == Code::invalid_archive;
+  const bool invalid = code == ScriptCode::invalid_record || code == ScriptCode::invalid_archive;
   if (invalid && has_types(reply, {kInteger})) {
     return {make_outcome(ReplyCode::invalid_record, "invalid occurrence record")};
   }
-  if (code == Code::not_recorded && has_types(reply, {kInteger, kText})) {
+  if (code == ScriptCode::not_recorded && has_types(reply, {kInteger, kText})) {
     Outcome outcome = to_outcome(redis::classify_error(reply.elements[1].text));
     // Give a release a code that causes no retry: only recording has failed, and the key is free.
     if (kind == RequestKind::release) outcome.reply_code = ReplyCode::invalid_record;
@@ -289,7 +289,7 @@ ParsedReply parse_once_reply(Reply reply) {
   std::optional<core::Starts> starts = parse_starts(appended.elements[0].text);
   if (!starts || !has_types(appended, {kText, kText, kText, kText, kText})) return unexpected();
 
-  const bool finished = has_types(reply, {kInteger}) && scripts::code_of(reply) == Code::finished;
+  const bool finished = has_types(reply, {kInteger}) && code_of(reply) == ScriptCode::finished;
   ParsedReply parsed = finished ? ParsedReply{make_outcome(ReplyCode::finished)}
                                 : parse_reply(RequestKind::acquire, reply);
 
@@ -352,6 +352,12 @@ Outcome to_outcome(Failure failure) {
   if (failure.is_unproven && core::is_permanent_error(outcome.reply_code))
     outcome.code_if_lasting = std::exchange(outcome.reply_code, ReplyCode::failed);
   return outcome;
+}
+
+Notification parse_notification(std::string_view message) {
+  const auto turns = parse_integer<std::uint32_t>(take_field(message, ":"));
+  return {.turns = std::min(turns.value_or(0), 9U),
+          .slot = parse_integer<std::uint32_t>(message).value_or(0)};
 }
 
 }  // namespace redlock::store

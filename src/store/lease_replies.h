@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <string_view>
 
 #include "core/requests.h"
 #include "redis/errors.h"
@@ -49,5 +50,14 @@ ParsedReply confirm_absence(const ParsedReply& tentative, const redis::Reply& ro
 ParsedReply explain_no_eval(const ParsedReply& tentative, const redis::Reply& role);
 
 core::Outcome to_outcome(redis::Failure failure);
+
+/// A wait queue message: try to acquire `slot` after `turns` times core::kTurnDuration.
+struct Notification {
+  std::uint32_t turns = 0;
+  std::uint32_t slot = 0;
+};
+/// Parses TURNS[:SLOT], which a release publishes to a waiter. TURNS is one digit. A part that is
+/// malformed counts as 0.
+Notification parse_notification(std::string_view message);
 
 }  // namespace redlock::store

@@ -130,13 +130,13 @@ Command call_acquire(const ScriptValues& v) {
   // Four values share one argument, because this request is limited to ten; see lua/acquire.lua.
   const std::string options =
       fmt::format("{}:{}:{}:{}", v.min_fence(), v.min_uptime(), v.pause_check(), v.uses_history());
-  return redis::eval_command(scripts::kAcquire,
-                             {v.lock_key(), v.history_key(), v.fence_key(), v.pause_key()},
-                             {v.token(), v.ttl_ms(), options});
+  return scripts::call(scripts::kAcquire,
+                       {v.lock_key(), v.history_key(), v.fence_key(), v.pause_key()},
+                       {v.token(), v.ttl_ms(), options});
 }
 
 Command call_acquire_slot(const ScriptValues& v) {
-  return redis::eval_command(
+  return scripts::call(
       scripts::kAcquireSlot,
       v.with_slot_keys({v.lock_key(), v.history_key(), v.fence_key(), v.pause_key()}),
       {v.token(), v.ttl_ms(), v.min_fence(), v.min_uptime(), v.pause_check(), v.uses_history(),
@@ -144,7 +144,7 @@ Command call_acquire_slot(const ScriptValues& v) {
 }
 
 Command call_acquire_once(const ScriptValues& v) {
-  return redis::eval_command(
+  return scripts::call(
       scripts::kAcquireOnce,
       v.with_archive_key(
           {v.lock_key(), v.history_key(), v.fence_key(), v.pause_key(), v.record_key()}),
@@ -155,35 +155,34 @@ Command call_acquire_once(const ScriptValues& v) {
 Command call_renew(const ScriptValues& v) {
   Words keys{v.lock_key()};
   if (v.raises_counter()) keys.push_back(v.fence_key());
-  return redis::eval_command(scripts::kRenew, keys, {v.token(), v.ttl_ms(), v.fence(), v.joined()});
+  return scripts::call(scripts::kRenew, keys, {v.token(), v.ttl_ms(), v.fence(), v.joined()});
 }
 
 Command call_renew_once(const ScriptValues& v) {
   const std::string counter = v.raises_counter() ? v.fence_key() : v.lock_key();
-  return redis::eval_command(scripts::kRenewOnce,
-                             v.with_archive_key({v.lock_key(), counter, v.record_key()}),
-                             {v.token(), v.ttl_ms(), v.fence(), v.occurrence(), v.start()});
+  return scripts::call(scripts::kRenewOnce,
+                       v.with_archive_key({v.lock_key(), counter, v.record_key()}),
+                       {v.token(), v.ttl_ms(), v.fence(), v.occurrence(), v.start()});
 }
 
 Command call_release(const ScriptValues& v) {
-  return redis::eval_command(scripts::kRelease, {v.lock_key(), v.history_key()},
-                             {v.token(), v.keep_ms(), v.result()});
+  return scripts::call(scripts::kRelease, {v.lock_key(), v.history_key()},
+                       {v.token(), v.keep_ms(), v.result()});
 }
 
 Command call_release_and_notify(const ScriptValues& v) {
-  return redis::eval_command(scripts::kReleaseAndNotify,
-                             {v.lock_key(), v.history_key(), v.queue_key()},
-                             {v.token(), v.keep_ms(), v.result(), v.notified_slot()});
+  return scripts::call(scripts::kReleaseAndNotify, {v.lock_key(), v.history_key(), v.queue_key()},
+                       {v.token(), v.keep_ms(), v.result(), v.notified_slot()});
 }
 
 Command call_release_once(const ScriptValues& v) {
-  return redis::eval_command(scripts::kReleaseOnce,
-                             v.with_archive_key({v.lock_key(), v.history_key(), v.record_key()}),
-                             {v.token(), v.keep_ms(), v.result(), v.occurrence(), v.start()});
+  return scripts::call(scripts::kReleaseOnce,
+                       v.with_archive_key({v.lock_key(), v.history_key(), v.record_key()}),
+                       {v.token(), v.keep_ms(), v.result(), v.occurrence(), v.start()});
 }
 
 Command call_release_once_and_notify(const ScriptValues& v) {
-  return redis::eval_command(
+  return scripts::call(
       scripts::kReleaseOnceAndNotify,
       v.with_archive_key({v.lock_key(), v.history_key(), v.queue_key(), v.record_key()}),
       {v.token(), v.keep_ms(), v.result(), v.notified_slot(), v.occurrence(), v.start(),
@@ -191,12 +190,12 @@ Command call_release_once_and_notify(const ScriptValues& v) {
 }
 
 Command call_record_start(const ScriptValues& v) {
-  return redis::eval_command(scripts::kRecordStart, v.with_archive_key({v.record_key()}),
-                             {v.occurrence(), v.start()});
+  return scripts::call(scripts::kRecordStart, v.with_archive_key({v.record_key()}),
+                       {v.occurrence(), v.start()});
 }
 
 Command call_record_end(const ScriptValues& v) {
-  return redis::eval_command(scripts::kRecordEnd, {v.history_key()}, {v.token(), v.result()});
+  return scripts::call(scripts::kRecordEnd, {v.history_key()}, {v.token(), v.result()});
 }
 
 // All waiters derive their score from the first slot's counter, so that scores are comparable.
@@ -204,15 +203,15 @@ Command call_record_end(const ScriptValues& v) {
 Command call_queue(const ScriptValues& v) {
   const LockKey& first = v.lease.slots.front();
   const std::string reported = v.request.reads_pause() ? v.pause_key() : first.get();
-  return redis::eval_command(scripts::kQueue, {reported, fence_key(first), v.queue_key()},
-                             {v.lease.run_id, std::to_string(v.request.ticket)});
+  return scripts::call(scripts::kQueue, {reported, fence_key(first), v.queue_key()},
+                       {v.lease.run_id, std::to_string(v.request.ticket)});
 }
 
 Command call_queue_for_slots(const ScriptValues& v) {
   const LockKey& first = v.lease.slots.front();
-  return redis::eval_command(scripts::kQueueForSlots,
-                             v.with_slot_keys({first.get(), fence_key(first), v.queue_key()}),
-                             {v.lease.run_id, std::to_string(v.request.ticket)});
+  return scripts::call(scripts::kQueueForSlots,
+                       v.with_slot_keys({first.get(), fence_key(first), v.queue_key()}),
+                       {v.lease.run_id, std::to_string(v.request.ticket)});
 }
 
 }  // namespace

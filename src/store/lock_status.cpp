@@ -11,7 +11,7 @@ namespace redlock::store {
 using redis::Reply;
 
 Duration remaining_from(std::int64_t pttl) {
-  if (pttl == scripts::kPttlNoExpiry) return Duration::infinite();
+  if (pttl == redis::kPttlNoExpiry) return Duration::infinite();
   return Duration::milliseconds(pttl < 0 ? 0 : pttl);
 }
 
@@ -23,11 +23,11 @@ bool LockStatus::is_running(std::string_view run) const {
 
 redis::Command status_command(const LockKey& key, const std::optional<LockKey>& base_key) {
   const std::string queue = base_key ? waiters_key(*base_key) : key.get();
-  return redis::eval_command(scripts::kStatus, {key.get(), fence_key(key), queue});
+  return scripts::call(scripts::kStatus, {key.get(), fence_key(key), queue});
 }
 
 redis::Command single_key_status_command(const std::string& key) {
-  return redis::eval_command(scripts::kStatus, {key, key, key});
+  return scripts::call(scripts::kStatus, {key, key, key});
 }
 
 std::optional<LockStatus> parse_lock_status(const Reply& reply) {
@@ -36,7 +36,7 @@ std::optional<LockStatus> parse_lock_status(const Reply& reply) {
 
   LockStatus status;
   const std::int64_t pttl = parts[0].integer;
-  status.exists = pttl != scripts::kPttlNoKey;
+  status.exists = pttl != redis::kPttlNoKey;
   status.remaining = remaining_from(pttl);
   if (const std::optional<Holder> origin = parse_pause(parts[1].text)) {
     status.pause = {*origin, status.remaining};
@@ -58,20 +58,19 @@ std::optional<LockStatus> parse_lock_status(const Reply& reply) {
 
 redis::Command replace_token_command(const LockKey& key, const std::string& token,
                                      const Break& broken) {
-  return redis::eval_command(scripts::kReplaceToken, {key.get()}, {token, format_break(broken)});
+  return scripts::call(scripts::kReplaceToken, {key.get()}, {token, format_break(broken)});
 }
 
 redis::Command delete_and_notify_command(const LockKey& key, const LockKey& base_key,
                                          const std::string& token,
                                          std::optional<std::size_t> slot) {
   // An empty RESULT skips the history, because the holder records its own end.
-  return redis::eval_command(scripts::kReleaseAndNotify,
-                             {key.get(), key.get(), waiters_key(base_key)},
-                             {token, "", "", slot ? ":" + std::to_string(*slot) : ""});
+  return scripts::call(scripts::kReleaseAndNotify, {key.get(), key.get(), waiters_key(base_key)},
+                       {token, "", "", slot ? ":" + std::to_string(*slot) : ""});
 }
 
 redis::Command delete_command(const LockKey& key, const std::string& token) {
-  return redis::eval_command(scripts::kRelease, {key.get(), key.get()}, {token, "", ""});
+  return scripts::call(scripts::kRelease, {key.get(), key.get()}, {token, "", ""});
 }
 
 }  // namespace redlock::store

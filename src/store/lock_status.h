@@ -57,7 +57,7 @@ std::optional<LockStatus> parse_lock_status(const redis::Reply& reply);
 redis::Command replace_token_command(const LockKey& key, const std::string& token,
                                      const Break& broken);
 /// The command that deletes `key` if its value is still `token`, and notifies the next waiter.
-/// `slot` is the index of `key` if the lock has several slots. The scripts::Code of the reply is
+/// `slot` is the index of `key` if the lock has several slots. The ScriptCode of the reply is
 /// `ok` if the key was deleted and `not_found` if it did not exist. Any other means a new holder.
 redis::Command delete_and_notify_command(const LockKey& key, const LockKey& base_key,
                                          const std::string& token, std::optional<std::size_t> slot);

@@ -103,14 +103,14 @@ std::string OccurrenceRecord::id_of_run(std::string_view run) const {
 
 redis::Command record_command(const std::string& key) {
   // Despite its name, this script returns the value and the PTTL of any string key.
-  return redis::eval_command(scripts::kReadHistory, {key});
+  return scripts::call(scripts::kReadHistory, {key});
 }
 
 OccurrenceRecord parse_record(const redis::Reply& reply, std::string_view key,
                               std::string_view id) {
   if (redis::is_wrong_type(reply.text)) return invalid_record(key);
   if (reply.elements.size() != 2) return {.error = redis::classify_unexpected(reply)};
-  if (reply.elements[1].integer == scripts::kPttlNoKey) return {};
+  if (reply.elements[1].integer == redis::kPttlNoKey) return {};
 
   std::string_view text = reply.elements[0].text;
   if (!text.starts_with(kRecordHeader) || !text.ends_with('\n')) return invalid_record(key);

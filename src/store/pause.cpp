@@ -7,6 +7,7 @@
 #include "base/wall_time.h"
 #include "store/keys.h"
 #include "store/lock_status.h"
+#include "store/scripts.h"
 
 namespace redlock::store {
 namespace {
@@ -17,8 +18,8 @@ constexpr std::string_view kPausePrefix = "paused by ";
 redis::Command set_pause_command(const std::string& key, const char* action, const GlobPause& pause,
                                  WallTimeMs now) {
   const std::int64_t ttl =
-      pause.remaining.is_infinite() ? scripts::kPttlNoExpiry : pause.remaining.ms();
-  return redis::eval_command(
+      pause.remaining.is_infinite() ? redis::kPttlNoExpiry : pause.remaining.ms();
+  return scripts::call(
       scripts::kSetPause, {key},
       {std::to_string(to_unix_ms(now)), action, percent_encode(pause.glob, " "),
        std::string(kPausePrefix) + format_origin(pause.origin), std::to_string(ttl)});
@@ -56,12 +57,12 @@ redis::Command resume_command(const std::string& key, const GlobPause& like, Use
 }
 
 redis::Command read_pauses_command(const std::string& key, WallTimeMs now) {
-  return redis::eval_command(scripts::kReadPauses, {key}, {std::to_string(to_unix_ms(now))});
+  return scripts::call(scripts::kReadPauses, {key}, {std::to_string(to_unix_ms(now))});
 }
 
 PauseReply parse_pause_reply(const redis::Reply& reply) {
   const std::vector<redis::Reply>& parts = reply.elements;
-  PauseReply parsed{.code = scripts::Code{parts.at(0).integer}};
+  PauseReply parsed{.code = ScriptCode{parts.at(0).integer}};
   if (parts.size() > 1) parsed.pauses = parse_pause_list(parts[1]);
   if (parts.size() > 2) parsed.earlier = parse_pause_list(parts[2]);
   return parsed;
@@ -74,8 +75,8 @@ std::string invalid_pause_text(std::string_view key) {
 redis::Command notify_command(const LockKey& key) {
   // Sends the release of a run that does not exist, which only notifies the waiters.
   const std::string token(32, '0');
-  return redis::eval_command(scripts::kReleaseAndNotify, {key.get(), key.get(), waiters_key(key)},
-                             {token, "all", "", ""});
+  return scripts::call(scripts::kReleaseAndNotify, {key.get(), key.get(), waiters_key(key)},
+                       {token, "all", "", ""});
 }
 
 }  // namespace redlock::store

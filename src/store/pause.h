@@ -9,7 +9,7 @@
 #include "base/time.h"
 #include "base/wall_time.h"
 #include "redis/reply.h"
-#include "store/scripts.h"
+#include "store/script_code.h"
 #include "store/token.h"
 
 namespace redlock::store {
@@ -49,7 +49,7 @@ redis::Command read_pauses_command(const std::string& key, WallTimeMs now);
 struct PauseReply {
   /// `not_found` if there was no pause to end, `held` if the key holds something else,
   /// `too_many_pauses`, or `ok`.
-  scripts::Code code = scripts::Code::not_found;
+  ScriptCode code = ScriptCode::not_found;
   /// The pauses that the key now has, the longest first.
   std::vector<GlobPause> pauses = {};
   /// The pauses that the command has ended, or else the previous one of its user and glob, with the

@@ -1,5 +1,6 @@
 // The Lua scripts that make each request atomic. The sources in store/lua document their arguments
-// and replies; store/lua/CMakeLists.txt embeds them. Constraints:
+// and replies; store/lua/CMakeLists.txt embeds them. Only the store may include this file.
+// Constraints:
 //   - Locking requires only EVAL, GET, SET, PTTL, PEXPIRE and DEL. The wait queue also uses ZADD,
 //     ZRANGE, ZRANK, ZREM and PUBLISH; if they are denied, waiters poll.
 //   - No shebang line: with one, a server that is out of memory rejects even renewals and releases.
@@ -11,39 +12,20 @@
 // src/README.md has the rules for portable Lua, and store/README.md the stored formats.
 #pragma once
 
-#include <cstdint>
-#include <optional>
+#include <string>
+#include <vector>
 
 #include "redis/reply.h"
 
 namespace redlock::store::scripts {
 
-/// The first element of an acquire, renew or release reply, as defined in lua/lib/common.lua.
-enum class Code : std::int64_t {
-  ok = 1,
-  held = 0,
-  wrong_type = -1,
-  not_found = -2,
-  stale_attempt = -3,
-  invalid_counter = -4,
-  below_min_uptime = -5,
-  finished = -6,
-  invalid_record = -7,
-  invalid_archive = -8,
-  shared_record = -9,
-  not_recorded = -10,
-  too_many_pauses = -11,
-};
-
-/// Returns nullopt unless `reply` is an array that starts with an integer.
-inline std::optional<Code> code_of(const redis::Reply& reply) {
-  const auto& parts = reply.elements;
-  if (parts.empty() || parts[0].kind != redis::Reply::Kind::integer) return std::nullopt;
-  return Code{parts[0].integer};
+inline redis::Command call(const char* script, const std::vector<std::string>& keys,
+                           const std::vector<std::string>& arguments = {}) {
+  redis::Command command{"EVAL", script, std::to_string(keys.size())};
+  command.append_range(keys);
+  command.append_range(arguments);
+  return command;
 }
-
-inline constexpr std::int64_t kPttlNoExpiry = -1;
-inline constexpr std::int64_t kPttlNoKey = -2;
 
 extern const char kAcquire[];
 extern const char kAcquireSlot[];

@@ -13,7 +13,6 @@
 #include "inspect/job_json.h"
 #include "inspect/job_text.h"
 #include "inspect/schedule_text.h"
-#include "store/scripts.h"
 
 namespace redlock::fuzz {
 namespace {
@@ -28,7 +27,7 @@ constexpr std::size_t kMaxServers = 5;
 
 redis::Reply take_value(std::string_view& text) {
   const std::string_view value = take_field(text, kSeparator);
-  return stored_value(value, value.empty() ? store::scripts::kPttlNoKey : store::kHistoryTtl.ms());
+  return stored_value(value, value.empty() ? redis::kPttlNoKey : store::kHistoryTtl.ms());
 }
 
 /// Parses the reply of lua/status.lua for a result of take_value().

@@ -23,7 +23,6 @@
 #include "store/lease_replies.h"
 #include "store/lease_scripts.h"
 #include "store/lock_status.h"
-#include "store/scripts.h"
 
 namespace redlock::fuzz {
 namespace {
@@ -163,7 +162,7 @@ void fuzz_reply(std::string_view text) {
   redis::check_auth_reply(reply);
   redis::check_select_reply(reply);
   redis::check_role_reply(reply);
-  store::scripts::code_of(reply);
+  store::code_of(reply);
   if (const auto seen = store::parse_lock_status(reply)) RR_ASSERT(seen->remaining >= Duration());
   RR_ASSERT(is_printable(redis::ServerInfo(reply).field("")));
   const redis::Endpoint from{.host = "h", .port = 1};

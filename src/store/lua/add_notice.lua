@@ -34,7 +34,7 @@ if is_error(text) and not is_wrong_type(text) then return text end
 local notices, others = split_record(text, id)
 if not notices then return {INVALID_RECORD} end
 
--- Reports nothing if the run BLOCKING_RUN has since started OCCURRENCE. On a quorum, a run records its
+-- Reports nothing if BLOCKING_RUN has since started OCCURRENCE. On a quorum, a run records its
 -- start only after it has acquired the lock, so it first looks like other work.
 local starts = split_record(text, OCCURRENCE) or ''
 -- Only the run IDs are searched, because a host name can contain any text.

@@ -13,6 +13,7 @@
 #include <string>
 #include <vector>
 
+#include "store/forget.h"
 #include "store/lease_scripts.h"
 #include "support/base/wall_time.h"
 #include "support/runner/seed.h"
@@ -202,8 +203,8 @@ class Sequence {
     request.reads_starts = !run->occurrence.empty();
     request.reads_only = run->is_late;
     request.max_starts = StoredJob::kAttempts;
-    const auto code = store::scripts::code_of(send(*run, request, core::Start::State::running));
-    const bool is_granted = code == store::scripts::Code::ok;
+    const auto code = store::code_of(send(*run, request, core::Start::State::running));
+    const bool is_granted = code == store::ScriptCode::ok;
     REQUIRE(model_.acquire(run) == is_granted);
     covered.insert(is_granted ? "granted" : "refused");
     if (!is_granted) return;
@@ -249,8 +250,8 @@ class Sequence {
     like.glob = pick_glob();
     const store::PauseReply reply = store::parse_pause_reply(evaluate(
         store::resume_command(store::pause_key(key_), like, store::Users::own, from_unix(now_))));
-    REQUIRE(model_.resume(like.glob, now_) == (reply.code == store::scripts::Code::ok));
-    if (reply.code == store::scripts::Code::ok) covered.insert("resumed");
+    REQUIRE(model_.resume(like.glob, now_) == (reply.code == store::ScriptCode::ok));
+    if (reply.code == store::ScriptCode::ok) covered.insert("resumed");
   }
 
   void set_mark() {
@@ -269,14 +270,8 @@ class Sequence {
     const store::OccurrenceRecord record = read_record();
     if (running_ || record.occurrences.empty()) return;
     const store::StoredOccurrence& occurrence = record.occurrences.front();
-    std::string starts;
-    for (core::Start start : occurrence.starts) {
-      start.state = core::Start::State::cancelled;
-      starts += '\t' + store::format_start(start);
-    }
-    for (const std::string& key :
-         {store::occurrence_key(key_), store::archive_key(key_, occurrence.id)})
-      evaluate(redis::eval_command(store::scripts::kCancelStarts, {key}, {occurrence.id, starts}));
+    for (const store::StartsKey which : {store::StartsKey::record, store::StartsKey::archive})
+      evaluate(store::cancel_starts_command(key_, occurrence.id, which, occurrence.starts));
     model_.forget(occurrence.id);
     covered.insert("forgotten");
   }

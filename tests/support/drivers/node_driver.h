@@ -132,7 +132,7 @@ class NodeDriver {
                 links.push_back(link == client::LeaseClient::Link::up);
             },
         .notification =
-            [this](const client::LeaseClient::Notification& notification) {
+            [this](const store::Notification& notification) {
               calls.push_back(
                   notification.turns > 0 ? "stand by " + std::to_string(notification.turns) : "go");
             },

@@ -24,7 +24,7 @@ TEST_CASE("an unknown command, also in a script, is followed by ROLE and keeps i
        {"ERR unknown command 'EVAL'", "ERR Unknown Redis command called from script"}) {
     const std::string error = text;
     CAPTURE(error);
-    FixedBatch handler({redis::eval_command("return 1", {})}, 0);
+    FixedBatch handler({redis::Command{"EVAL", "return 1", "0"}}, 0);
     CHECK(batch_after(handler, {.kind = redis::Reply::Kind::error, .text = error}) ==
           redis::Query::Batch{redis::Command{"ROLE"}});
 
@@ -40,7 +40,7 @@ TEST_CASE("another error, or a value that resembles an unknown command, is not f
        {redis::Reply{.kind = redis::Reply::Kind::error, .text = "NOPERM no permissions"},
         redis::Reply{.kind = redis::Reply::Kind::text, .text = "ERR unknown command 'EVAL'"}}) {
     CAPTURE(reply.text);
-    FixedBatch handler({redis::eval_command("return 1", {})}, 0);
+    FixedBatch handler({redis::Command{"EVAL", "return 1", "0"}}, 0);
     CHECK(batch_after(handler, reply).empty());
   }
 }

@@ -137,7 +137,7 @@ TEST_CASE("a new vote empties the report, but keeps the latency and the previous
   CHECK(server.report().reply_code == ReplyCode::unknown);
   CHECK(server.report().holder.token.empty());
   CHECK_FALSE(server.report().overdue);
-  CHECK(server.report().previous_holder == "other");
+  CHECK(server.report().previous_token == "other");
   CHECK(server.report().round_trip == ms(5));
 }
 

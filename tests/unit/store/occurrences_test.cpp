@@ -4,7 +4,6 @@
 
 #include "store/keys.h"
 #include "store/occurrences.h"
-#include "store/scripts.h"
 
 namespace redlock::store {
 namespace {
@@ -49,7 +48,7 @@ TEST_CASE("a record maps runs to occurrence IDs of any bytes") {
 }
 
 TEST_CASE("a missing record is empty, and any other value is invalid") {
-  CHECK(!parse_stored_record("", "", scripts::kPttlNoKey).error);
+  CHECK(!parse_stored_record("", "", redis::kPttlNoKey).error);
   for (const std::string text : {"", "7\n", "occurrences", "occurrences\nv1\tsuccess aa.1@h:1:2"}) {
     CAPTURE(text);
     CHECK(parse_stored_record(text, "v2").error.has_value());

@@ -1,4 +1,4 @@
--- Result codes, equal to scripts::Code in store/scripts.h.
+-- Result codes, equal to ScriptCode in store/script_code.h.
 local OK = 1
 local HELD = 0
 local WRONG_TYPE = -1
