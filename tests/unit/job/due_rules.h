@@ -22,8 +22,6 @@ struct DueRules {
     Time start = 0;
     /// Its time in the schedule that the job had then.
     Time time = 0;
-    /// It has stored that schedule, unlike a run of version 1.0.0.
-    bool has_schedule = false;
   };
 
   /// The current schedule.
@@ -44,10 +42,9 @@ struct DueRules {
     // Rule 1.
     Time due = first_unexcused_after(last_success);
     // A time whose run has failed stays due, even after a pause or a change of the schedule.
-    // Only a later success clears the failure of a run with --schedule.
+    // Only a later success clears the failure.
     for (const Run& run : failures) {
-      if (run.time > last_success || (run.has_schedule && run.start > last_success))
-        due = std::min(due, run.time);
+      if (run.start > last_success) due = std::min(due, run.time);
     }
     if (!lock_holder) return due;
     // Rule 2. A run is for its own time. If the job has already succeeded for that time, it is for

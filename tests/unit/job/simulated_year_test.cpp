@@ -4,11 +4,9 @@
 //
 // The result may differ from the rules only in these cases, which redlock-run-limits(7) lists:
 //   (a) The schedule has changed, and no run has stored the new one yet.
-//   (b) The history has expired, and with it the end of a run of version 1.0.0.
-//   (c) No run has stored a schedule yet.
-//   (d) A host with version 1.0.0 has set a pause, or only such hosts have started the job.
-//   (e) The schedule was changed back to an earlier one, and runs were refused around the change.
-//   (f) After many failures in a row, an alarm names another due time.
+//   (b) No run has stored a schedule yet.
+//   (c) The schedule was changed back to an earlier one, and runs were refused around the change.
+//   (d) After many failures in a row, an alarm names another due time.
 //
 // Clocks differ by a few seconds, so the order of events that are closer than that is undecidable.
 // Such events do not occur: hosts start runs around second 0 of a minute, the operator acts at
@@ -130,8 +128,6 @@ class Dice {
 
 struct Host {
   Time skew = 0;
-  /// Runs version 1.0.0.
-  bool is_old = false;
   /// It is dead for `outage` seconds in each `cycle`.
   Time cycle = 0;
   Time outage = 0;
@@ -166,7 +162,7 @@ class Plan {
 
   /// When cron starts the job.
   test::CronTimes times;
-  /// The time of the last run by an upgraded host.
+  /// The time of the last run.
   Time last_time = 0;
 
  private:
@@ -194,11 +190,7 @@ class World {
             std::min(plans_[0].times.last_until(begin), plans_[1].times.last_until(begin))),
         now_(begin) {
     const auto first = static_cast<std::size_t>(dice.between(0, 11));
-    has_old_hosts_ = dice.one_in(3);
-    for (std::size_t i = 0; i <= index % 3; ++i) {
-      hosts_.push_back(hosts.at((first + i) % 12));
-      hosts_.back().is_old = has_old_hosts_ && i == 1;
-    }
+    for (std::size_t i = 0; i <= index % 3; ++i) hosts_.push_back(hosts.at((first + i) % 12));
     tell([this](DueRules& rules) {
       rules.times = &plan().times;
       rules.first_time = earliest_time_;
@@ -221,12 +213,11 @@ class World {
  private:
   /// In the order in which they happen within a second.
   enum class Step { end, time, poll, start, incident, resume, check };
-  enum class Version { current, v1_1_0, v1_0_0 };
 
   void add(Time time, Step step, std::size_t argument = 0) { steps_.emplace(time, step, argument); }
 
   void perform(Step step, std::size_t argument) {
-    account_for_expiry();
+    account_for_endless_pause();
     if (step == Step::end) end_run();
     if (step == Step::time && argument == change_count_) reach_time();
     if (step == Step::poll) poll();
@@ -299,16 +290,13 @@ class World {
     // Cron does not start a job with a wildcard for the times that a transition skips. A late start
     // would belong to them, and so to no scheduled time.
     if (run.details.due != from_unix(time) && plan().has_transition(time, now_ + kMaxSkew)) return;
-    run.is_old = host.is_old;
-    if (host.is_old) run.details = {};
     const bool has_started = start(std::move(run), host);
     if (has_started) {
       started_times_.insert(time);
-      const DueRules::Run holder{.start = last_start_, .time = time, .has_schedule = !host.is_old};
+      const DueRules::Run holder{.start = last_start_, .time = time};
       tell([&holder](DueRules& rules) { rules.lock_holder = holder; });
     }
-    if (!host.is_old) account_for_stored_schedule(time, has_started);
-    if (has_started) account_for_start(host);
+    account_for_stored_schedule(time, has_started);
   }
 
   /// Returns whether the run has got the lock.
@@ -327,12 +315,12 @@ class World {
     }
     if (granting.size() <= servers_.size() / 2) {
       for (StoredJob* server : granting) server->cancel(stored);
-      if (is_watched()) note(fmt::format("refused '{}', old {}", stored->occurrence, host.is_old));
+      if (is_watched()) note(fmt::format("refused '{}'", stored->occurrence));
       return false;
     }
     if (is_watched() || period_ >= kDay || stored->result != RunState::success) {
-      note(fmt::format("start '{}' of {} s, result {}, old {}", stored->occurrence,
-                       stored->end - now_, static_cast<int>(stored->result), stored->is_old));
+      note(fmt::format("start '{}' of {} s, result {}", stored->occurrence, stored->end - now_,
+                       static_cast<int>(stored->result)));
     }
     hang_ = 0;
     crashes_ = false;
@@ -364,10 +352,8 @@ class World {
     });
     if (!is_success) return;
 
-    // Case (b).
-    recorded_success_ = run->is_old ? last_start_ : truth_.last_success;
     starts_since_success_ = 0;
-    if (!run->details.schedule.empty()) has_refusal_ = false;
+    has_refusal_ = false;
   }
 
   // The operator.
@@ -408,10 +394,9 @@ class World {
     add_incident(next);
   }
 
-  /// Often a late run follows at once, which stores the schedule but starts nothing. Version 1.0.0
-  /// stores only an ID, which cannot be told from other work once its schedule is unknown.
+  /// Often a late run follows at once, which stores the schedule but starts nothing.
   void change_schedule() {
-    if (!is_schedule_stored_ || has_old_hosts_) return;
+    if (!is_schedule_stored_) return;
     ++change_count_;
     add_next_time();
     is_schedule_stored_ = false;
@@ -426,18 +411,8 @@ class World {
       start({.start = now_, .skew = host.skew, .occurrence = std::move(once_for)}, host);
   }
 
-  /// `glob` is an index of kGlobs. One version sets and ends all pauses that overlap.
+  /// `glob` is an index of kGlobs.
   void pause(std::size_t glob, Time span) {
-    if (!is_paused()) {
-      pause_version_ = Version::current;
-      // A pause without a mark that closely follows another looks like a wrong clock.
-      const bool follows_pause =
-          !truth_.pauses.empty() && now_ <= truth_.pauses.rbegin()->second + kMaxEarly.count();
-      if (has_old_hosts_ && glob == 0 && !follows_pause && dice_.one_in(2))
-        pause_version_ = running_ || dice_.one_in(2) ? Version::v1_0_0 : Version::v1_1_0;
-    } else if (pause_version_ != Version::current) {
-      return;
-    }
     if (dice_.one_in(3)) span = kMinute * dice_.between(1, 30);
     const bool is_endless = dice_.one_in(6);
     change_pause({kGlobs.at(glob), now_, is_endless ? test::kEndless : now_ + span});
@@ -450,21 +425,12 @@ class World {
     const bool was_paused = is_paused();
     const bool has_record = servers_.front().has_record();
     const admin::PauseTarget target = command.target(read());
-    for (StoredJob& server : reachable_servers()) {
-      if (pause_version_ == Version::current) {
-        command.execute(server, target);
-      } else if (pause_version_ == Version::v1_1_0 && has_record) {
-        command.execute_in_1_1_0(server);
-      } else {
-        command.change_key(server);
-      }
-    }
+    for (StoredJob& server : reachable_servers()) command.execute(server, target);
     if (!was_paused && !is_paused()) return;
-    note(fmt::format("{} '{}', version {}, {} left", command.resumes() ? "resume" : "pause",
-                     command.glob, static_cast<int>(pause_version_),
+    note(fmt::format("{} '{}', {} left", command.resumes() ? "resume" : "pause", command.glob,
                      servers_.front().pause_left(now_).ms() / 1000));
     if (!was_paused) paused_since_ = now_;
-    account_for_pause(command, has_record && pause_version_ != Version::v1_0_0);
+    account_for_pause(has_record);
     if (servers_.front().pause_end() != test::kEndless) add(pause_end(), Step::check);
   }
 
@@ -473,7 +439,7 @@ class World {
     for (StoredJob& server : reachable_servers()) test::acknowledge(job, server);
     note("acknowledge");
 
-    // Only a time that is due is acknowledged. Cases (a) to (e) can change whether there is one.
+    // Only a time that is due is acknowledged. Cases (a) to (c) can change whether there is one.
     const bool may_be_due = !is_schedule_stored_ || strictest_.due() <= now_;
     const bool must_be_due = is_schedule_stored_ && most_lenient_.due() <= now_;
     if (truth_.due() <= now_) truth_.acknowledge(now_);
@@ -494,24 +460,20 @@ class World {
     return end == test::kEndless ? now_ : std::max(end, now_);
   }
 
-  /// Tells the oracles of a change of the pause. Without `has_mark`, case (c) or (d) applies.
-  void account_for_pause(const PauseCommand& command, bool has_mark) {
+  /// Tells the oracles of a change of the pause. Without `has_mark`, case (b) applies.
+  void account_for_pause(bool has_mark) {
     truth_.pauses[paused_since_] = most_lenient_.pauses[paused_since_] = pause_end();
     is_pause_marked_ = has_mark;
-    if (has_mark) strictest_.pauses[paused_since_] = pause_end();
-    if (!has_mark || pause_version_ != Version::current)
-      most_lenient_.acknowledged = last_old_pause_ = now_;
-
-    // In the old versions, a pause by name is also an acknowledgment.
-    if (!command.glob.empty() || command.resumes() || pause_version_ == Version::current) return;
-    if (truth_.due() <= now_) truth_.acknowledge(now_);
-    most_lenient_.acknowledge(now_);
-    if (has_mark) strictest_.acknowledge(now_);
+    if (has_mark) {
+      strictest_.pauses[paused_since_] = pause_end();
+    } else {
+      most_lenient_.acknowledged = last_unmarked_pause_ = now_;
+    }
   }
 
   /// Tells the oracles that a run for `time` has stored the current schedule.
   void account_for_stored_schedule(Time time, bool has_started) {
-    // Case (d): a pause without a mark is known up to the last run that it has refused.
+    // Case (b): a pause without a mark is known up to the last run that it has refused.
     if (is_paused() && !is_pause_marked_ && time >= paused_since_)
       strictest_.pauses[paused_since_] = time;
     // Case (a): a refused run writes nothing if another has had the same schedule and time.
@@ -520,34 +482,24 @@ class World {
       note("schedule stored");
       const Time first = has_started ? time : plan().times.first_after(time);
       tell([first](DueRules& rules) { rules.first_time = first; });
-      // Case (e): the mark has dropped the past pauses without a time of the other schedule.
+      // Case (c): the mark has dropped the past pauses without a time of the other schedule.
       std::erase_if(strictest_.pauses, [this](const auto& pause) { return pause.second < now_; });
     }
-    // Case (e).
+    // Case (c).
     if (!has_started) has_refusal_ = true;
     if (has_refusal_ && change_count_ > 1) strictest_.first_time = earliest_time_;
   }
 
-  /// Case (d): version 1.0.0 keeps only 64 lines of the record, and stores no schedule in its own.
-  void account_for_start(const Host& host) {
-    old_starts_ = host.is_old ? old_starts_ + 1 : 0;
-    if (old_starts_ + 2 >= StoredJob::kRecordLines && !read().schedule) is_schedule_stored_ = false;
-  }
-
-  void account_for_expiry() {
-    const StoredJob& server = servers_.front();
-    if (server.pause_end() == test::kEndless) {
-      truth_.pauses[paused_since_] = most_lenient_.pauses[paused_since_] = now_;
-      if (is_pause_marked_) strictest_.pauses[paused_since_] = now_;
-    }
-    // Case (b).
-    if (!server.has_history(now_)) strictest_.last_success = recorded_success_;
+  void account_for_endless_pause() {
+    if (servers_.front().pause_end() != test::kEndless) return;
+    truth_.pauses[paused_since_] = most_lenient_.pauses[paused_since_] = now_;
+    if (is_pause_marked_) strictest_.pauses[paused_since_] = now_;
   }
 
   // The monitor.
 
   void check() {
-    // Cases (a) and (c).
+    // Cases (a) and (b).
     if (!is_schedule_stored_) {
       ++tally_["schedule not stored"];
       return;
@@ -575,8 +527,8 @@ class World {
     const bool is_alarm = due + kTolerance < now_;
     const char* const activity = is_paused() ? "paused" : (running_ ? "running" : "idle");
     ++tally_[fmt::format("{}, {}", activity, is_alarm ? "overdue" : "not overdue")];
-    if (is_alarm != (expected + kTolerance < now_)) ++tally_["excused by cases (b) to (e)"];
-    // Case (f): the later failures have displaced the first from the record.
+    if (is_alarm != (expected + kTolerance < now_)) ++tally_["excused by cases (b) and (c)"];
+    // Case (d): the later failures have displaced the first from the record.
     const bool is_displaced = starts_since_success_ >= StoredJob::kRecordLines / 2 && is_alarm &&
                               earliest + kTolerance < now_;
     if ((due < earliest || due > latest) && !is_displaced) {
@@ -614,7 +566,7 @@ class World {
         ++count;
         if (time < checked_from) continue;
         // A pause without a mark may be known only in part, or excuse an earlier time.
-        const bool is_right = gap.is_paused ? truth_.is_paused(time) || time < last_old_pause_
+        const bool is_right = gap.is_paused ? truth_.is_paused(time) || time < last_unmarked_pause_
                                             : !strictest_.is_paused(time);
         if (is_right && !started_times_.contains(time)) continue;
         return fmt::format("{} is listed as {}{}", test::format_utc(time),
@@ -624,7 +576,7 @@ class World {
         return "wrong count of times from " + test::format_utc(to_unix(gap.first));
     }
     const Time unlisted_until =
-        std::max({last_start_, truth_.last_success, truth_.first_time - 1, last_old_pause_});
+        std::max({last_start_, truth_.last_success, truth_.first_time - 1, last_unmarked_pause_});
     if (strictest_.is_paused(latest) && latest > unlisted_until && !is_latest_skipped &&
         job.last_run() != nullptr)
       return test::format_utc(latest) + " is not listed as skipped";
@@ -638,7 +590,6 @@ class World {
   std::array<Plan, 2> plans_;
   std::vector<StoredJob> servers_;
   std::vector<Host> hosts_;
-  bool has_old_hosts_ = false;
   using Entry = std::tuple<Time, Step, std::size_t>;
   std::priority_queue<Entry, std::vector<Entry>, std::greater<>> steps_;
   std::deque<std::pair<Time, std::string>> trace_;
@@ -664,10 +615,9 @@ class World {
   Time stale_until_ = 0;
   Time hang_ = 0;
   bool crashes_ = false;
-  Version pause_version_ = Version::current;
   Time paused_since_ = 0;
 
-  /// The other two differ from `truth_` only in cases (b) to (e), and bound the permitted results.
+  /// The other two differ from `truth_` only in cases (b) and (c), and bound the permitted results.
   DueRules truth_;
   DueRules strictest_;
   DueRules most_lenient_;
@@ -675,13 +625,9 @@ class World {
   bool is_pause_marked_ = false;
   /// A run has been refused since the last success that has stored a schedule.
   bool has_refusal_ = false;
-  /// When a pause was last changed by an older version, or without a mark.
-  Time last_old_pause_ = 0;
-  /// The end of the last success that is in the record; its start if it is that of version 1.0.0.
-  Time recorded_success_ = 0;
+  /// When a pause was last changed without a mark.
+  Time last_unmarked_pause_ = 0;
   std::size_t starts_since_success_ = 0;
-  /// How many starts in a row were those of version 1.0.0.
-  std::size_t old_starts_ = 0;
   Time last_start_ = 0;
   /// The scheduled times for which a run has started.
   std::set<Time> started_times_;

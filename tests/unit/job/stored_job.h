@@ -128,7 +128,6 @@ class StoredJob {
     if (pause_end() == kEndless) return Duration::infinite();
     return Duration::seconds(std::max<std::int64_t>(pause_end() - now, 0));
   }
-  bool has_history(std::int64_t now) const { return now < history_.expiry; }
   bool has_record() const { return !lines_.empty(); }
   /// The IDs in the record, last updated first.
   std::vector<std::string> occurrence_ids() const {
@@ -225,6 +224,8 @@ class StoredJob {
     std::int64_t begin = 0;
     std::int64_t end = 0;
   };
+
+  bool has_history(std::int64_t now) const { return now < history_.expiry; }
 
   /// Deletes the keys that have expired.
   void expire(std::int64_t now) {

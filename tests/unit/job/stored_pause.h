@@ -33,7 +33,7 @@ struct PauseCommand {
     return {config, job, change};
   }
 
-  /// Changes only the pause key, as version 1.0.0 does. Returns whether it has changed.
+  /// Changes only the pause key. Returns whether it has changed.
   bool change_key(StoredJob& server) const {
     if (resumes()) return server.resume(glob, now);
     server.pause(glob, now, end);
