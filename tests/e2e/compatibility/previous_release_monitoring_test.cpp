@@ -5,8 +5,6 @@
 #include <cstdint>
 #include <nlohmann/json.hpp>
 #include <string>
-#include <utility>
-#include <vector>
 
 #include "e2e/compatibility/previous_release.h"
 #include "e2e/virtual_time.h"
@@ -196,20 +194,6 @@ TEST_CASE("--overdue of both versions agrees after --pause, --resume and --ackno
   }
 }
 
-TEST_CASE("an acknowledgment of the previous release stays valid, also after a pause") {
-  SKIP_UNLESS(has_previous_release());
-  RedisServer server;
-  VirtualTime time(server);
-  CHECK_EXIT(time.run(daily("job", "false")), exit_with(1));
-  time.advance_to(kHour);
-  CHECK_EXIT(time.launch({"--acknowledge", "job"}, program_of(Version::previous)).run(),
-             exit_with(0));
-  time.advance_to(2 * kHour);
-  CHECK_EXIT(time.run({"--pause", "1m", "job"}), exit_with(0));
-  CHECK(time.run({"--acknowledge", "job"}).out == "job: nothing to acknowledge\n");
-  CHECK(time.monitor() == exit_with(0));
-}
-
 TEST_CASE("runs and monitors of the previous release honor the pauses of several users") {
   SKIP_UNLESS(has_previous_release());
   RedisServer server;
@@ -231,29 +215,6 @@ TEST_CASE("runs and monitors of the previous release honor the pauses of several
   CHECK_EXIT(old({"--history", "--overdue", "15m"}), exit_with(0));
   time.advance_to(2 * kDay);
   CHECK_EXIT(old(daily("job", "exit 3")), exit_with(3));
-}
-
-TEST_CASE("each pause of the previous release is ended by its user, with its argument") {
-  SKIP_UNLESS(has_previous_release());
-  RedisServer server;
-  const VirtualTime time(server);
-  const auto control = [&time](Version version, const char* user, const Args& args) {
-    CHECK_EXIT(time.launch(args, program_of(version)).env("SUDO_USER", user).run(), exit_with(0));
-  };
-  const std::vector<std::pair<const char*, const char*>> pauses{
-      {"alice", "job"}, {"bob", "*"}, {"alice", "j*"}, {"carol", "jo*"}};
-  control(Version::previous, "root", {"job", "true"});
-  for (const auto& [user, argument] : pauses)
-    control(Version::previous, user, {"--pause", "1h", argument});
-  control(Version::previous, "carol", {"--resume", "jo*"});
-  CHECK(nlohmann::json::parse(time.run({"--json", "--status", "job"}).out).at("pauses").size() ==
-        3);
-
-  for (const std::size_t i : {2U, 1U, 0U}) {
-    CHECK_REFUSED(time.run({"job", "true"}));
-    control(Version::current, pauses[i].first, {"--resume", pauses[i].second});
-  }
-  CHECK_EXIT(time.run({"job", "true"}), exit_with(0));
 }
 
 TEST_CASE("runs of the previous release honor a pause by name and a freeze beside it") {

@@ -1,5 +1,5 @@
-// After a failure, a crash or an outage, the recipes make the same attempts as with the previous
-// release, and a fleet with both versions neither overlaps nor repeats a success.
+// After a failure, a crash or an outage, a fleet with the previous release and this version makes
+// all attempts, and neither overlaps nor repeats a success.
 #include <doctest/doctest.h>
 
 #include <algorithm>
@@ -17,68 +17,25 @@ namespace redlock::test::mixed_retries {
 namespace {
 
 using Args = std::vector<std::string>;
-using Minutes = std::vector<std::int64_t>;
 
 constexpr std::int64_t kMinute = VirtualTime::kMinute;
 enum class Trouble { failure, crash, outage };
 
-/// The options of the recipe under `heading`, whose job has this `name`.
-Args options_of(const std::string& heading, const std::string& name) {
+/// The options of the recipe for retries.
+Args recipe_options() {
   const std::string schedule = "--schedule '30 2 * * *' ";
-  std::string line = recipe(heading, schedule);
-  line =
-      line.substr(0, line.find(" " + name + " -c")).substr(line.find(schedule) + schedule.size());
+  std::string line = recipe("Retries on other hosts", schedule);
+  line = line.substr(0, line.find(" backup -c")).substr(line.find(schedule) + schedule.size());
 
   Args options{"-q", "--schedule", "30 2 * * *"};
   for (const std::string_view word : split_words(line, " ")) options.emplace_back(word);
   return options;
 }
 
-std::int64_t count_starts(const CrashingJob& site) {
-  return std::ranges::count(site.job.starts(), ';');
-}
-
-/// The minutes after 02:30 at which polls start a job that always fails. The first attempt can
-/// crash at 02:31, or the server can be down from 02:34 to 02:41.
-Minutes attempts_of_polls(Version version, Trouble trouble) {
-  const Args line = options_of("Catching up and retrying by polling", "vacuum");
-  CrashingJob site(1);
-  Minutes attempts;
-  for (std::int64_t minute = 0; minute <= 25; minute += 5) {
-    const bool is_down = trouble == Trouble::outage && (minute == 5 || minute == 10);
-    if (is_down && minute == 5) site.quorum[0].stop();
-    if (trouble == Trouble::outage && minute == 15) site.quorum[0].restart();
-    site.time.advance_to(minute * kMinute);
-    if (trouble == Trouble::crash) site.set_lease(minute == 5 ? 60 : 0);
-
-    const std::int64_t before = count_starts(site);
-    if (trouble == Trouble::crash && minute == 0) {
-      Run holder = site.hold(line, program_of(version));
-      CrashingJob::crash(holder);
-    } else {
-      // This fails the test if the poll waits for the server or the lease.
-      site.launch(line, "false", program_of(version)).run();
-    }
-    if (count_starts(site) > before) attempts.push_back(minute);
-  }
-  return attempts;
-}
-
-TEST_CASE("the recipe for polls makes its attempts at the same times in both versions") {
-  SKIP_UNLESS(has_previous_release());
-  allow_repeats(2);
-  for (const Version version : kBothVersions) {
-    CAPTURE(name_of(version));
-    CHECK(attempts_of_polls(version, Trouble::failure) == Minutes{0, 5, 10});
-    CHECK(attempts_of_polls(version, Trouble::crash) == Minutes{0, 10, 15});
-    CHECK(attempts_of_polls(version, Trouble::outage) == Minutes{0, 15, 20});
-  }
-}
-
 TEST_CASE("the recipe for retries makes all its attempts, whichever version waits") {
   SKIP_UNLESS(has_previous_release());
   allow_repeats(2);
-  const Args line = options_of("Retries on other hosts", "backup");
+  const Args line = recipe_options();
   for (const auto& [first, second] : kBothOrders) {
     for (const Trouble trouble : {Trouble::failure, Trouble::crash, Trouble::outage}) {
       CAPTURE(name_of(first));
@@ -101,7 +58,7 @@ TEST_CASE("the recipe for retries makes all its attempts, whichever version wait
       if (trouble == Trouble::outage) site.quorum[0].restart();
 
       for (Run& waiter : waiters) waiter.wait(milliseconds(60'000));
-      CHECK(count_starts(site) == 3);
+      CHECK(std::ranges::count(site.job.starts(), ';') == 3);
     }
   }
 }
@@ -145,7 +102,7 @@ TEST_CASE("a live holder of the previous release with a long TTL is never overla
     CrashingJob site(servers);
     Run holder = site.hold(line, program_of(Version::previous));
 
-    // That release renews this lease every 100s, so it can look dead.
+    // The holder looks dead if it renews less often than this version expects.
     site.time.advance_to(60 * kMinute);
     site.set_lease(210);
     Run next = site.start_waiting(line);

@@ -89,6 +89,41 @@ TEST_CASE("a run does not wait for a dead holder if it must not, or could not st
   }
 }
 
+enum class Trouble { failure, crash, outage };
+using Minutes = std::vector<std::int64_t>;
+
+/// The minutes after 02:30 at which polls start a job that always fails. The first attempt can
+/// crash at 02:31, or the server can be down from 02:34 to 02:41.
+Minutes attempts_of_polls(Trouble trouble) {
+  const Args line = kNightly + Args{"-q", "--attempts", "3", "--max-delay", "1h"};
+  CrashingJob site(1);
+  Minutes attempts;
+  for (std::int64_t minute = 0; minute <= 25; minute += 5) {
+    if (trouble == Trouble::outage && minute == 5) site.quorum[0].stop();
+    if (trouble == Trouble::outage && minute == 15) site.quorum[0].restart();
+    site.time.advance_to(minute * kMinute);
+    if (trouble == Trouble::crash) site.set_lease(minute == 5 ? 60 : 0);
+
+    const std::string before = site.job.starts();
+    if (trouble == Trouble::crash && minute == 0) {
+      Run holder = site.hold(line);
+      CrashingJob::crash(holder);
+    } else {
+      // This fails the test if the poll waits for the server or the lease.
+      site.launch(line, "false").run();
+    }
+    if (site.job.starts() != before) attempts.push_back(minute);
+  }
+  return attempts;
+}
+
+TEST_CASE("a poll leaves the retry to the next poll instead of waiting for a lease or a server") {
+  allow_repeats(2);
+  CHECK(attempts_of_polls(Trouble::failure) == Minutes{0, 5, 10});
+  CHECK(attempts_of_polls(Trouble::crash) == Minutes{0, 10, 15});
+  CHECK(attempts_of_polls(Trouble::outage) == Minutes{0, 15, 20});
+}
+
 TEST_CASE("a live holder with the same line is skipped with a single request") {
   CrashingJob site(1);
   const Args line = kNightly + Args{"-q", "--attempts", "2"};

@@ -234,13 +234,13 @@ TEST_CASE("the first run of a new schedule is not late for earlier times of that
   CHECK(job.due(first + kDay) == first);
 }
 
-TEST_CASE("version 1.0.0 may make the first run of a new schedule") {
+TEST_CASE("a run with the ID of a scheduled time may be the first of a new schedule") {
   Nightly job = healthy();
   job.expression = "0 * * * *";
   const Time first = night(0) + (9 * kHour);
-  job.is_old_version = true;
-  job.hold(first, 30 * kMinute);
-  job.is_old_version = false;
+  StoredRun by_id = job.run_at(first, 30 * kMinute);
+  by_id.details = {};
+  REQUIRE(job.server.acquire(std::make_shared<StoredRun>(by_id)));
   job.refuse(first + 1);
   CHECK(job.due(first + kMinute) == first + kHour);
   CHECK(job.due(first + kDay) == first);
