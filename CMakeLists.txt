@@ -9,7 +9,6 @@ set(RR_STATIC OFF CACHE STRING
     "Static linking: OFF, PARTIAL (everything except the C library and OpenSSL) or ON (everything)")
 set_property(CACHE RR_STATIC PROPERTY STRINGS OFF PARTIAL ON)
 option(CMAKE_POSITION_INDEPENDENT_CODE "Build a position-independent executable" ON)
-option(RR_WERROR "Treat warnings as errors" OFF)
 set(RR_SANITIZE "" CACHE STRING "Sanitizers to build with, such as address,undefined")
 set(RR_VERSION_SUFFIX "" CACHE STRING "Appended to the output of --version, such as the revision of a package")
 set(RR_HIREDIS_ROOT "${PROJECT_SOURCE_DIR}/build/deps/hiredis" CACHE PATH
@@ -59,8 +58,7 @@ target_compile_definitions(rr_options INTERFACE _GLIBCXX_ASSERTIONS _FILE_OFFSET
 target_compile_options(rr_options INTERFACE
   "-fmacro-prefix-map=${PROJECT_SOURCE_DIR}/="
   -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wsign-conversion -Wswitch-enum -Wold-style-cast
-  -Wnon-virtual-dtor -Woverloaded-virtual -Wcast-align -Wimplicit-fallthrough -Wformat=2 -Wundef
-  $<$<BOOL:${RR_WERROR}>:-Werror>)
+  -Wnon-virtual-dtor -Woverloaded-virtual -Wcast-align -Wimplicit-fallthrough -Wformat=2 -Wundef)
 if(RR_SANITIZE)
   # Test code is not instrumented (RR_PLAIN), which halves its compile time.
   target_compile_options(rr_options INTERFACE $<$<NOT:$<BOOL:$<TARGET_PROPERTY:RR_PLAIN>>>:
