@@ -104,7 +104,7 @@ JsonObject acknowledgment_json(const job::Job& job, bool is_acknowledged) {
 void report_unfinished_run(const job::Job& job, Log& log) {
   if (const job::Run* const run = job.history.running()) {
     log.error(fmt::format(
-        "the run on {} (pid {}) still holds the lock, and is not acknowledged; if it fails or was "
+        "the run on {} (pid {}) may still be running, and is not acknowledged; if it fails or was "
         "killed, repeat --acknowledge when --status shows no holder",
         run->origin.host, run->origin.pid));
   }

@@ -93,19 +93,16 @@ const char* question_for(const job::Job& job, const BreakTargets& targets) {
   const auto is_repeated = [](const BreakTarget& target) { return target.broken_at.has_value(); };
   if (std::ranges::any_of(std::views::values(targets), is_repeated))
     return "Repeat --break? If the job has not ended, another run can then start beside it.";
-  if (std::ranges::any_of(job.locks, &job::Lock::may_have_command))
+  if (std::ranges::any_of(job.locks, &job::Lock::is_in_use))
     return "Break the lock? Its holder stops COMMAND at the next renewal.";
   return "Break the lock? The next host to start runs the job again.";
 }
 
-/// Whether the script can compare the value of `lock`: it is a string, and was not truncated.
-bool is_comparable(const job::Lock& lock) {
-  if (!lock.status) return true;
-  return !lock.status->token.empty() && lock.status->token.size() < store::kMaxTokenBytes;
-}
-
 int break_if_confirmed(const config::Config& config, client::BatchClient& client,
                        const job::Job& job, Log& log) {
+  const auto is_comparable = [](const job::Lock& lock) {
+    return !lock.status || store::is_comparable(lock.status->value);
+  };
   if (!std::ranges::all_of(job.locks, is_comparable)) {
     log.error("the key does not hold a lock: inspect it, and delete it with redis-cli");
     return config::kExitHeld;

@@ -19,8 +19,8 @@
 #include "base/wall_time.h"
 #include "client/batch_client.h"
 #include "config/config.h"
+#include "core/lock_value.h"
 #include "job/job.h"
-#include "store/token.h"
 
 namespace redlock::admin {
 
@@ -33,10 +33,10 @@ inline constexpr Duration kStopTime = core::kDefaultTtl;
 struct BreakTarget {
   /// Finds the runs that have a key of `lock`, or had one until an earlier --break. `by` is the
   /// origin of this --break.
-  BreakTarget(const job::Lock& lock, const store::Holder& by);
+  BreakTarget(const job::Lock& lock, const core::Origin& by);
 
-  /// Whether `token` is that of one of the `runs`, or of a --break that has replaced it.
-  bool covers(const std::string& token) const;
+  /// Whether one of the `runs` may be running under `value`.
+  bool covers(const core::LockValue& value) const;
   /// Whether `job`, which has been read since, shows for each of the `runs` that it has recorded an
   /// end without survivors, or that its lease has ended.
   bool has_stopped(const job::Job& job) const;
@@ -62,7 +62,7 @@ class BreakUpdate : public client::Pipeline {
   /// With `by`, it replaces the tokens that the targets cover, and deletes their other keys.
   /// Without it, it deletes the covered keys. Each deletion notifies the next waiter.
   BreakUpdate(const job::Job& job, const BreakTargets& targets,
-              const std::optional<store::Holder>& by, std::size_t index);
+              const std::optional<core::Origin>& by, std::size_t index);
 
   /// The slot of each lock that has a different holder here, and was therefore not changed.
   std::set<std::uint32_t> changed;
@@ -70,10 +70,10 @@ class BreakUpdate : public client::Pipeline {
   std::string history_error;
 
  private:
-  void replace_token(const job::Lock& lock, const std::string& token, const store::Holder& by);
-  void remove(const job::Job& job, const job::Lock& lock, const std::string& token);
-  void on_reply(const redis::Reply& reply, const job::Lock& lock, const std::string& token);
-  void record_break(const LockKey& key, const std::string& token);
+  void replace_token(const job::Lock& lock, const core::LockValue& value, const core::Origin& by);
+  void remove(const job::Job& job, const job::Lock& lock, const core::LockValue& value);
+  void on_reply(const redis::Reply& reply, const job::Lock& lock, const core::LockValue& value);
+  void record_break(const LockKey& key, const core::LockValue& value);
 };
 
 /// Frees each of the `targets`, whose tokens have been replaced, once its runs have stopped or a

@@ -7,7 +7,7 @@
 namespace redlock::admin {
 
 BreakUpdate::BreakUpdate(const job::Job& job, const BreakTargets& targets,
-                         const std::optional<store::Holder>& by, std::size_t index)
+                         const std::optional<core::Origin>& by, std::size_t index)
     : Pipeline(Routing::sticky) {
   // Counts a server whose lock could not be read as failed, because it keeps its key.
   for (const job::Problem& problem : job.lock_problems) {
@@ -20,55 +20,53 @@ BreakUpdate::BreakUpdate(const job::Job& job, const BreakTargets& targets,
     if (!lock.status || !status || (!status->exists && status->pause)) continue;
 
     // Also sends the script to a server without the key, which may have got it in the meantime.
-    const std::string& token = status->exists ? status->token : lock.status->token;
-    const bool is_covered = target.covers(token);
+    const core::LockValue& value = status->exists ? status->value : lock.status->value;
+    const bool is_covered = target.covers(value);
     if (by && is_covered) {
-      replace_token(lock, token, *by);
+      replace_token(lock, value, *by);
     } else if (by || is_covered) {
-      remove(job, lock, token);
+      remove(job, lock, value);
     }
   }
 }
 
-void BreakUpdate::replace_token(const job::Lock& lock, const std::string& token,
-                                const store::Holder& by) {
+void BreakUpdate::replace_token(const job::Lock& lock, const core::LockValue& value,
+                                const core::Origin& by) {
   // Keeps the token of this user's first --break, whose time decides when a repetition is due.
-  const std::optional<store::Break> earlier = store::parse_break(token);
-  if (earlier && earlier->origin.user == by.user) return;
+  if (value.kind == core::LockValue::Kind::broken && value.origin.user == by.user) return;
 
-  send(store::replace_token_command(lock.key, token, {store::active_run(token).value(), by}),
-       [this, &lock, &token](const redis::Reply& reply) { on_reply(reply, lock, token); });
+  send(store::replace_token_command(lock.key, value, by),
+       [this, &lock, &value](const redis::Reply& reply) { on_reply(reply, lock, value); });
 }
 
-void BreakUpdate::remove(const job::Job& job, const job::Lock& lock, const std::string& token) {
+void BreakUpdate::remove(const job::Job& job, const job::Lock& lock, const core::LockValue& value) {
   const auto slot = lock.slot > 0 ? std::optional<std::size_t>(lock.slot - 1) : std::nullopt;
-  send(store::delete_and_notify_command(lock.key, job.key, token, slot),
-       [this, &lock, &token](const redis::Reply& reply) {
+  send(store::delete_and_notify_command(lock.key, job.key, value, slot),
+       [this, &lock, &value](const redis::Reply& reply) {
          if (!redis::needs_fewer_keys(reply) && !redis::rejects_script_or_keys(reply.text))
-           return on_reply(reply, lock, token);
+           return on_reply(reply, lock, value);
          // Deletes the key without a notification. The waiters find out by polling.
-         send(store::delete_command(lock.key, token),
-              [this, &lock, &token](const redis::Reply& next) { on_reply(next, lock, token); });
+         send(store::delete_command(lock.key, value),
+              [this, &lock, &value](const redis::Reply& next) { on_reply(next, lock, value); });
        });
 }
 
 void BreakUpdate::on_reply(const redis::Reply& reply, const job::Lock& lock,
-                           const std::string& token) {
+                           const core::LockValue& value) {
   using store::ScriptCode;
   const std::optional<ScriptCode> code = store::code_of(reply);
   if (!code) failure = redis::classify_unexpected(reply);
   if (code && code != ScriptCode::ok && code != ScriptCode::not_found) changed.insert(lock.slot);
 
-  const std::optional<store::Holder> holder = store::parse_holder(token);
-  if (code != ScriptCode::ok || !holder || holder->finished) return;
+  if (code != ScriptCode::ok || value.kind != core::LockValue::Kind::running) return;
   // Records the break in the histories of both NAME#N and NAME: the key may be a job or a slot.
-  record_break(lock.key, token);
-  if (const auto slot = store::split_slot(lock.key)) record_break(slot->first, token);
+  record_break(lock.key, value);
+  if (const auto slot = store::split_slot(lock.key)) record_break(slot->first, value);
 }
 
-void BreakUpdate::record_break(const LockKey& key, const std::string& token) {
+void BreakUpdate::record_break(const LockKey& key, const core::LockValue& value) {
   const std::string by = os::user_name() + "@" + os::host_name();
-  for (const redis::Command& command : store::record_break_commands(key, token, by)) {
+  for (const redis::Command& command : store::record_break_commands(key, value, by)) {
     send(command, [this](const redis::Reply& reply) {
       if (reply.kind != redis::Reply::Kind::error || redis::is_key_denied(reply.text)) return;
       history_error = redis::server_error_text(reply.text);

@@ -44,7 +44,7 @@ class ForgetUpdate : public WritePipeline {
     for (const job::Lock* lock : job.all_locks()) {
       const store::LockStatus& status = lock->servers[index].status.value();
       fence = std::max(fence, status.fence);
-      if (status.exists) update(store::delete_command(lock->key, status.token));
+      if (status.exists) update(store::delete_command(lock->key, status.value));
     }
 
     forget_archives(job.key);
@@ -76,7 +76,7 @@ job::Job read_job_to_forget(const config::Config& config, client::BatchClient& c
   job::Job whole_job = job::read_job(without_slots, client);
 
   const auto is_hidden_holder = [&job](const job::Lock* lock) {
-    return lock->may_have_command() && (lock->slot == 0 || lock->slot > job.locks.size());
+    return lock->is_in_use() && (lock->slot == 0 || lock->slot > job.locks.size());
   };
   if (std::ranges::any_of(whole_job.all_locks(), is_hidden_holder)) return whole_job;
   return job;
@@ -92,7 +92,7 @@ int check_forgettable(const job::Job& job, Log& log) {
   }
 
   const std::vector<const job::Lock*> locks = job.all_locks();
-  if (std::ranges::any_of(locks, &job::Lock::may_have_command)) {
+  if (std::ranges::any_of(locks, &job::Lock::is_in_use)) {
     log.error("the lock is held, so nothing was deleted; retry when the job has ended");
     return config::kExitHeld;
   }

@@ -36,21 +36,21 @@ struct ForgetTarget {
   /// The job, whose `problems` also include the failures to read the starts.
   job::Job job = {};
 
-  /// Whether the lock key on `server` is held or retained by the run of one of `starts`.
+  /// Whether the lock key on `server` belongs to the run of one of `starts`.
   bool owns(const job::Lock::Server& server) const {
-    if (!server.has_key()) return false;
-    return std::ranges::any_of(starts, [&server](const core::Start& start) {
-      return server.status->token.starts_with(start.run + '.');
-    });
+    return server.has_key() &&
+           std::ranges::contains(starts, server.status->value.run, &core::Start::run);
   }
   bool has_lock() const {
     return std::ranges::any_of(job.lock().servers,
                                [this](const job::Lock::Server& server) { return owns(server); });
   }
-  bool may_be_running() const {
-    return std::ranges::any_of(job.lock().servers, [this](const job::Lock::Server& server) {
-      return owns(server) && server.status->is_running(/*run=*/"");
-    });
+  /// A value under which one of `starts` may be running, on any server; nullptr if there is none.
+  const core::LockValue* find_running() const {
+    for (const job::Lock::Server& server : job.lock().servers) {
+      if (owns(server) && server.status->value.may_be_running()) return &server.status->value;
+    }
+    return nullptr;
   }
 };
 
@@ -61,7 +61,7 @@ std::optional<redis::Failure> add_starts(ForgetTarget& stored, const std::string
   if (record.error && redis::is_key_denied(reply.text))
     record.error->reason += "; see PERMISSIONS in redlock-run-servers(7)";
 
-  const auto found = std::ranges::find(record.occurrences, id, &store::StoredOccurrence::id);
+  const auto found = std::ranges::find(record.occurrences, id, &core::StoredOccurrence::id);
   if (found == record.occurrences.end()) return record.error;
   stored.is_known = true;
   std::erase_if(found->starts, [](const core::Start& start) { return !start.counts(); });
@@ -111,7 +111,7 @@ class CancelUpdate : public WritePipeline {
 
     // Deletes the retained lock first. After the starts are cancelled, a repeated --forget could no
     // longer tell that it belongs to this occurrence.
-    update(store::delete_command(config.lock.key, lock.status.value().token),
+    update(store::delete_command(config.lock.key, lock.status->value),
            [this](store::ScriptCode) { cancel_starts(); });
   }
 
@@ -150,6 +150,16 @@ std::string unknown_occurrence_text(const config::OccurrenceConfig& occurrence,
   return text;
 }
 
+std::string held_text(const config::OccurrenceConfig& occurrence, const core::LockValue& value) {
+  const std::string name = render::occurrence_name(occurrence.id);
+  if (value.kind != core::LockValue::Kind::broken)
+    return name + " holds the lock, so nothing was changed; retry when it has ended";
+  return fmt::format(
+      "--break still holds the lock of {}, so nothing was changed; wait until its lease ends, or "
+      "repeat --break if you know that the job has ended",
+      name);
+}
+
 /// Returns the exit status: 0 if every server has replied, and the starts can be cancelled.
 int check_cancellable(const config::Config& config, const ForgetTarget& stored, Log& log) {
   const job::Job& job = stored.job;
@@ -160,9 +170,8 @@ int check_cancellable(const config::Config& config, const ForgetTarget& stored, 
     log.error(unknown_occurrence_text(config.lock.occurrence, stored));
     return kExitUnknownOccurrence;
   }
-  if (stored.may_be_running()) {
-    log.error(render::occurrence_name(config.lock.occurrence.id) +
-              " holds the lock, so nothing was changed; retry when it has ended");
+  if (const core::LockValue* const value = stored.find_running()) {
+    log.error(held_text(config.lock.occurrence, *value));
     return config::kExitHeld;
   }
   if (job.lock().has_queue() && stored.has_lock()) {

@@ -2,20 +2,18 @@
 
 #include <unistd.h>
 
-#include <string>
-
 #include "os/clock.h"
 #include "os/identity.h"
+#include "store/token.h"
 
 namespace redlock::admin {
 
-store::Holder own_origin(const config::Config& config) {
-  const std::string text = store::format_origin({.host = os::host_name(),
-                                                 .pid = ::getpid(),
-                                                 .since = os::wall_now(),
-                                                 .user = os::user_name(),
-                                                 .note = config.lock.note.value_or("")});
-  return store::parse_origin(text).value();
+core::Origin own_origin(const config::Config& config) {
+  return store::as_stored({.host = os::host_name(),
+                           .pid = ::getpid(),
+                           .since = os::wall_now(),
+                           .user = os::user_name(),
+                           .note = config.lock.note.value_or("")});
 }
 
 }  // namespace redlock::admin

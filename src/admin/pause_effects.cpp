@@ -6,7 +6,7 @@
 #include <chrono>
 #include <map>
 #include <optional>
-#include <utility>
+#include <tuple>
 
 #include "admin/pause.h"
 #include "base/printable.h"
@@ -62,10 +62,12 @@ void report_earlier_pauses(const PauseChange& change, const std::vector<PauseTar
     Effect effect = {};
     std::vector<std::string> names;
   };
-  std::map<std::pair<std::string, std::string>, Affected> by_origin;
+  using Key = std::tuple<std::string, std::string, std::int64_t, WallTime, std::string>;
+  std::map<Key, Affected> by_origin;
   for (std::size_t i = 0; i < targets.size(); ++i) {
     const auto add = [&](const store::GlobPause& pause, const Effect& effect) {
-      Affected& affected = by_origin[{store::format_origin(pause.origin), pause.glob}];
+      const core::Origin& by = pause.origin;
+      Affected& affected = by_origin[{by.host, by.user, by.pid, by.since, pause.glob}];
       affected.pause = &pause;
       affected.effect = effect;
       if (affected.names.empty() || affected.names.back() != targets[i].name)

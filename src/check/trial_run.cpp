@@ -23,6 +23,7 @@
 #include "store/history.h"
 #include "store/lease_replies.h"
 #include "store/probes.h"
+#include "store/token.h"
 
 namespace redlock::check {
 namespace {
@@ -143,7 +144,7 @@ class Trial : public KeyRemoval {
     run.run_id = os::random_id();
     run.ttl = kTrialTtl;
 
-    const store::Holder origin{
+    const core::Origin origin{
         .host = os::host_name(), .pid = ::getpid(), .since = whole_seconds(started_)};
     run.token = [id = run.run_id, origin](core::Attempt attempt) {
       return store::make_token(id, attempt, origin);
@@ -187,7 +188,7 @@ class Trial : public KeyRemoval {
       request.start->value = exit_status;
     }
 
-    results_.emplace_back(run.run_id.substr(0, store::kIdDigits), core::result_name(verdict));
+    results_.emplace_back(store::history_id(run.run_id), core::result_name(verdict));
     return request;
   }
 

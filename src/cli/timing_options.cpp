@@ -43,7 +43,7 @@ bool defaults_to_auto(const Settings& settings) {
 
 /// The TTL that `auto` selects on one server: by the schedule, or else that of an outer run.
 Duration auto_ttl(const Settings& settings, config::GetEnv get_env) {
-  const store::StartDetails& times = settings.lock.occurrence.details;
+  const core::StartDetails& times = settings.lock.occurrence.details;
   if (settings.schedule) return core::auto_ttl_for(to_duration(times.next_due - times.due));
   if (settings.action != config::Action::run) return core::kDefaultTtl;
 

@@ -22,7 +22,7 @@ constexpr Duration kFallbackLead = Duration::seconds(1);
 core::WaitLimits scheduled_limits(const Settings& settings, core::WaitLimits limits,
                                   WallTimeMs now) {
   const config::LockConfig& lock = settings.lock;
-  const store::StartDetails& times = lock.occurrence.details;
+  const core::StartDetails& times = lock.occurrence.details;
   const Duration until_due = to_duration(times.due - now);
   const Duration until_next = to_duration(times.next_due - now);
   limits.lock = std::min(limits.lock, {until_next, Source::next_occurrence});

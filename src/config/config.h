@@ -71,7 +71,7 @@ struct OccurrenceConfig {
   /// --max-delay, counted from `details.due`. Infinite without --schedule.
   Duration max_delay = Duration::infinite();
   /// The schedule and the times of the occurrence; set only by --schedule.
-  store::StartDetails details = {};
+  core::StartDetails details = {};
   /// --max-delay is given, even as inf. That declares that the job is polled.
   bool has_max_delay = false;
   /// Set if now is a scheduled time for schedulers that accept either day field, but not cron(8).

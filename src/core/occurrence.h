@@ -4,10 +4,14 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "base/strong.h"
+#include "base/wall_time.h"
+#include "core/origin.h"
+#include "core/start_details.h"
 
 namespace redlock::core {
 
@@ -34,14 +38,27 @@ struct Start {
   /// For a failed start: the result_name() of its verdict, and Verdict::value.
   std::string result = {};
   int value = 0;
-  /// The run's token, not sanitized. Empty in a request for this run's own start.
+  /// The stored text of the members below, which is only passed back to the store. All three are
+  /// empty in a request for this run's own start.
   std::string token = {};
+  /// Without a user or note; nullopt if the stored one is malformed.
+  std::optional<Origin> origin = {};
+  StartDetails details = {};
 
   bool counts() const { return state != State::cancelled; }
+  /// When it began, by the clock of its host; kEpoch, which sorts first, if that is unknown.
+  WallTime began() const { return origin ? origin->since : kEpoch; }
 };
 
 /// The starts of one occurrence. A server lists the last updated first.
 using Starts = std::vector<Start>;
+
+/// One occurrence in the record of a server.
+struct StoredOccurrence {
+  /// Not sanitized; never empty.
+  std::string id;
+  Starts starts;
+};
 
 /// Adds `others` to `starts`. Of two entries of one run, that of the later attempt is kept, and
 /// within an attempt the one that has ended.

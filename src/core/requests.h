@@ -9,7 +9,9 @@
 #include "base/strong.h"
 #include "base/time.h"
 #include "base/wall_time.h"
+#include "core/lock_value.h"
 #include "core/occurrence.h"
+#include "core/origin.h"
 #include "core/verdict.h"
 
 namespace redlock::core {
@@ -112,23 +114,21 @@ struct PastRun {
   Duration age;
   /// The run has recorded no result, and no later run has reported it as dead.
   bool unfinished = false;
-  /// The host, process ID and time from the run's token; empty if they are unknown.
-  std::string origin = {};
+  Origin origin = {};
   /// The run has ended, but some of its processes could not be killed.
   bool has_survivors = false;
 };
 
-/// What occupies the lock on one server: a run, a pause, another program, or a reservation, which
-/// keeps the key for the next waiter after a release.
+/// What occupies the lock on one server. The flags follow from the values of its keys, of which
+/// there are several if it has slots.
 struct KeyHolder {
-  /// The value of the key. Empty when that is not a plain string.
-  std::string token;
+  LockValue value;
   /// Identifies the holder across all of its attempts.
   std::string id;
   /// Time until the key expires; infinite if it has no TTL.
   Duration remaining;
   /// acquire, heal: for a lock with several slots, the `id` of each slot's holder.
-  /// - held: a free slot is empty. `token` and `remaining` are those of the first slot to expire.
+  /// - held: a free slot is empty. `value` and `remaining` are those of the first slot to expire.
   /// - granted: only with several servers, and no other member is set. A slot is also empty if its
   ///   key is not a string. The granted slot has this run's own ID.
   std::vector<std::string> slots;
@@ -141,7 +141,7 @@ struct KeyHolder {
   bool is_running = false;
   /// The holder's COMMAND has ended, and the lock is kept on purpose.
   bool is_retained = false;
-  /// The job is paused. `token` and `remaining` describe the pause, which hides any other holder.
+  /// The job is paused. `value` and `remaining` describe the pause, which hides any other holder.
   bool is_pause = false;
   /// --break has taken the key from the run that the other members describe. It is not renewed.
   bool is_broken = false;
@@ -153,8 +153,8 @@ struct Diagnostics {
   std::optional<WallTime> server_time;
   /// acquire with a schedule: the time zone of the job's latest scheduled start; empty if unknown.
   std::string previous_zone;
-  /// acquire, renew: the stored line of an occurrence that was deleted to make room for our start.
-  std::string evicted;
+  /// acquire, renew: an occurrence that was deleted to make room for our start.
+  std::optional<StoredOccurrence> evicted;
   /// acquire: we lack the permission to query the server's uptime.
   bool uptime_hidden = false;
 };

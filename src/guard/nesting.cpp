@@ -22,7 +22,7 @@ namespace {
 ///
 /// PID 1 counts as an ancestor only through its guard. It also adopts orphans that are not part of
 /// its job, and after a container restart, this process can be the PID 1 that an old token names.
-bool is_unrelated_run(const store::Holder& outer) {
+bool is_unrelated_run(const core::Origin& outer) {
   const auto pid = static_cast<pid_t>(outer.pid);
   if (!std::string_view(os::process_name(pid).data()).starts_with("redlock-")) return false;
 
@@ -73,13 +73,14 @@ std::vector<config::LeaseDetails> find_outer_leases(const config::LockConfig& lo
     if (!std::ranges::contains(lock.slot_keys, LockKey(key))) continue;
 
     const std::string token = or_empty(value("REDLOCK_TOKEN"));
-    const auto holder = store::parse_holder(token);
+    const core::LockValue lock_value = store::parse_token(token);
     const auto fence = parse_integer<std::uint64_t>(or_empty(value("REDLOCK_FENCE")));
     const auto ttl_ms = parse_integer<std::int64_t>(or_empty(value("REDLOCK_TTL_MS")));
     const Duration ttl = Duration::milliseconds(ttl_ms.value_or(0));
     // Ignore values that redlock-run cannot have set.
-    if (!holder || !fence || ttl < core::kMinTtl || ttl > core::kMaxTtl) continue;
-    if (is_unrelated_run(*holder)) continue;
+    if (!lock_value.is_written_by_run() || !fence || ttl < core::kMinTtl || ttl > core::kMaxTtl)
+      continue;
+    if (is_unrelated_run(lock_value.origin)) continue;
 
     const auto slot = parse_integer<std::uint64_t>(or_empty(value("REDLOCK_SLOT")));
     leases.push_back({.name = lock.name,

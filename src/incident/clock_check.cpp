@@ -4,7 +4,6 @@
 #include <chrono>
 
 #include "base/wall_time.h"
-#include "store/token.h"
 
 namespace redlock::incident {
 
@@ -25,10 +24,9 @@ void ClockCheck::on_reply(const core::ServerReply& reply, WallTime now) {
   }
 
   const std::optional<core::PastRun>& run = outcome.previous_run;
-  const std::optional<store::Holder> origin = run ? store::parse_origin(run->origin) : std::nullopt;
-  if (!origin || run->unfinished) return;
+  if (!run || run->unfinished) return;
 
-  const WallTime started = std::min(origin->since, from_unix(1LL << 40));
+  const WallTime started = std::min(run->origin.since, from_unix(1LL << 40));
   const WallTime peer_now = started + whole_seconds(run->age);
   const Seconds offset = peer_now - std::clamp(peer_now, sent, now);
   if (!peer_ || std::chrono::abs(offset) < std::chrono::abs(peer_->offset)) peer_ = {*run, offset};

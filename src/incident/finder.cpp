@@ -13,6 +13,7 @@
 #include "base/duration.h"
 #include "base/wall_time.h"
 #include "core/incident.h"
+#include "core/start_details.h"
 #include "os/clock.h"
 #include "os/identity.h"
 #include "render/occurrence_text.h"
@@ -20,7 +21,6 @@
 #include "schedule/syntax.h"
 #include "store/history.h"
 #include "store/occurrences.h"
-#include "store/start_details.h"
 #include "store/token.h"
 
 namespace redlock::incident {
@@ -61,12 +61,12 @@ bool is_skipped(const core::Verdict& verdict) {
 /// Whether runs may still request `id`. A scheduled time is in use until the next one is due, and a
 /// --once-for ID for kRecentAge after its start.
 bool is_in_use(const std::string& id, const core::Start& start) {
-  const WallTime next_due = store::details_of(start).next_due;
+  const WallTime next_due = start.details.next_due;
   if (next_due != kEpoch) return os::wall_now() < next_due;
 
   const bool is_scheduled_time =
       ::fnmatch("2[0-9]*-[01]?-[0-3]?T[0-2]?:[0-5]*", id.c_str(), 0) == 0;
-  return !is_scheduled_time && store::start_time(start) > os::wall_now() - kRecentAge;
+  return !is_scheduled_time && start.began() > os::wall_now() - kRecentAge;
 }
 
 }  // namespace
@@ -75,7 +75,7 @@ void IncidentFinder::on_input(const core::RunInput& input) {
   const auto* const reply = std::get_if<core::ServerReply>(&input);
   if (reply == nullptr) return;
   if (!occurrence_.details.schedule.empty()) clocks_.on_reply(*reply, os::wall_now());
-  if (!reply->outcome.diagnostics.evicted.empty()) evicted_ = reply->outcome.diagnostics.evicted;
+  if (reply->outcome.diagnostics.evicted) evicted_ = reply->outcome.diagnostics.evicted;
   if (const auto& run = reply->outcome.previous_run; run && run->has_survivors)
     run_with_survivors_ = run;
 }
@@ -131,17 +131,14 @@ std::optional<Incident> IncidentFinder::blocked(const core::Verdict& verdict, Ti
   if (!began_in_time_ || !core::is_dropped(lease_, verdict)) return std::nullopt;
 
   const core::KeyHolder& holder = lease_.last_held()->holder;
-  // Store the holder's token only for a run: another program's value may be long or a secret.
-  const bool is_run = holder.is_running || holder.is_retained;
-  const std::string token = is_run ? store::without_note(holder.token) : "";
   const bool has_survivors = holder.is_running && !holder.is_broken && run_with_survivors_ &&
                              holder.id.starts_with(run_with_survivors_->id);
 
   Incident incident{
-      {Kind::held, kSkipCause, occurrence_.id, token},
+      {.kind = Kind::held, .cause = kSkipCause, .subject = occurrence_.id, .holder = holder.value},
       has_survivors ? report::survivors_text(occurrence_, *run_with_survivors_, holder.remaining)
                     : report::blocked_text(config_, lease_, now)};
-  if (is_run) incident.blocking_run = holder.id;
+  if (holder.value.has_acquired()) incident.blocking_run = holder.id;
   return incident;
 }
 
@@ -154,7 +151,7 @@ std::optional<Incident> IncidentFinder::paused(const core::Verdict& verdict, Tim
   const bool is_routine = config_.output.held_code == 0 || !occurrence_.details.schedule.empty();
   if (!is_needed || is_routine || config_.output.log_level != LogLevel::error) return std::nullopt;
 
-  const std::string request = fmt::format("{} {} {}", lease_.last_held()->holder.token,
+  const std::string request = fmt::format("{} {} {}", lease_.last_held()->holder.value.token,
                                           occurrence_.id, config_.lock.wait.ms());
   return Incident{{.cause = "paused:" + hash_of(request)},
                   report::paused_text(config_.lock, lease_, now)};
@@ -173,7 +170,7 @@ std::optional<Incident> IncidentFinder::paused_time(const core::Verdict& verdict
   const store::Notice notice{.cause = "paused",
                              .subject = (may_start_again ? "paused:" : "") + occurrence_.id};
 
-  const store::StartDetails& times = occurrence_.details;
+  const core::StartDetails& times = occurrence_.details;
   const bool is_rare = times.next_due - times.due > kRareInterval;
   if (is_rare && lease_.other_starts().empty())
     return Incident{notice, report::paused_time_text(config_.lock, lease_, now)};
@@ -216,7 +213,7 @@ std::optional<Incident> IncidentFinder::other_schedule(const core::Verdict& verd
 
   const core::Starts starts = lease_.other_starts();
   // Compare our schedule with that of the first start, which is the successful one, if any.
-  const std::string other = store::details_of(starts.front()).schedule;
+  const std::string other = starts.front().details.schedule;
   const std::string& own = occurrence_.details.schedule;
   if (schedule::compare_schedules(own, other) != schedule::Comparison::different_times)
     return std::nullopt;
@@ -230,7 +227,7 @@ std::optional<Incident> IncidentFinder::other_schedule(const core::Verdict& verd
 std::optional<Incident> IncidentFinder::unfinished(const core::Verdict& verdict) const {
   Incident incident;
   if (const std::optional<core::Start> last = core::unfinished_last_attempt(lease_, verdict)) {
-    incident.unfinished_run = last->run.substr(0, store::kIdDigits);
+    incident.unfinished_run = store::history_id(last->run);
     incident.message = render::exhausted_text(config_.lock, lease_.other_starts());
   } else if (const auto run = lease_.unfinished_run(); run && is_skipped(verdict) && !granted_) {
     incident.unfinished_run = run->id;
@@ -265,7 +262,7 @@ std::optional<Incident> IncidentFinder::early_success(const core::Verdict& verdi
   if (verdict.ending != core::Ending::already_done || !lease_.result()) return std::nullopt;
   const core::Start& success = *lease_.result();
 
-  const std::optional<Seconds> theirs = store::details_of(success).clock_offset;
+  const std::optional<Seconds> theirs = success.details.clock_offset;
   const std::optional<Seconds> ours = clocks_.server_offset();
   const std::optional<ClockCheck::Peer>& peer = clocks_.peer();
   Seconds ahead{0};
@@ -276,11 +273,14 @@ std::optional<Incident> IncidentFinder::early_success(const core::Verdict& verdi
   }
 
   // Report only if the clock was ahead and the start early: another time zone also starts early.
-  const WallTime started = store::start_time(success) - ahead;
+  const WallTime started = success.began() - ahead;
   if (ahead <= kMaxClockOffset || started >= occurrence_.details.due - kMaxClockOffset)
     return std::nullopt;
 
-  return Incident{{Kind::wrong_clock, "early", occurrence_.id, store::without_note(success.token)},
+  return Incident{{.kind = Kind::wrong_clock,
+                   .cause = "early",
+                   .subject = occurrence_.id,
+                   .holder = store::lock_value_of(success)},
                   report::early_success_text(config_.lock, success, started, ahead)};
 }
 
@@ -303,10 +303,10 @@ std::optional<Incident> IncidentFinder::repeated_start(const core::Verdict& verd
   // Ignores a run on a terminal, which was started by hand.
   if (::isatty(STDERR_FILENO) == 1) return std::nullopt;
 
-  const std::string host = store::stored_host(os::host_name());
+  const std::string host = store::as_stored({.host = os::host_name(), .pid = 1}).host;
   const core::Starts starts = lease_.other_starts();
   const auto own = std::ranges::find_if(starts, [&host](const core::Start& start) {
-    return store::parse_holder(start.token).value_or(store::Holder()).host == host;
+    return start.origin && start.origin->host == host;
   });
   if (own == starts.end()) return std::nullopt;
 
@@ -316,8 +316,7 @@ std::optional<Incident> IncidentFinder::repeated_start(const core::Verdict& verd
 }
 
 std::optional<Incident> IncidentFinder::eviction() const {
-  const std::optional<store::StoredOccurrence> evicted =
-      store::parse_occurrence(std::string_view(evicted_).substr(0, evicted_.find('\n')));
+  const std::optional<core::StoredOccurrence>& evicted = evicted_;
   const auto in_use = [&evicted](const core::Start& start) {
     return start.counts() && is_in_use(evicted->id, start);
   };

@@ -53,8 +53,8 @@ class IncidentFinder {
   const config::OccurrenceConfig& occurrence_;
   const core::Lease& lease_;
   ClockCheck clocks_;
-  /// The line of an occurrence that a server has deleted to make room for this run's start.
-  std::string evicted_;
+  /// An occurrence that a server has deleted to make room for this run's start.
+  std::optional<core::StoredOccurrence> evicted_;
   /// The latest run in a server's history, if it has left survivors. Its keeper may have the lock.
   std::optional<core::PastRun> run_with_survivors_;
   bool granted_ = false;

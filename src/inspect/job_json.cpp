@@ -16,7 +16,7 @@ namespace {
 
 /// Who has used --break, --pause or --acknowledge, and when. The members of an empty `origin` are
 /// null.
-std::string action_json(WallTime time, const store::Holder& origin) {
+std::string action_json(WallTime time, const core::Origin& origin) {
   return JsonObject()
       .text("time", utc_time(time))
       .json("user", text_or_null(origin.user))
@@ -27,22 +27,24 @@ std::string action_json(WallTime time, const store::Holder& origin) {
 
 void add_holder(JsonObject& object, const job::Job& job, const store::LockStatus& status) {
   std::string who = "null";
-  if (const std::optional<store::Holder> holder = holder_of(job, status)) {
+  const core::LockValue value = shown_value(job, status);
+  const core::Origin& origin = value.origin;
+  if (value.is_written_by_run()) {
     JsonObject members;
-    members.text("host", holder->host)
-        .number("pid", holder->pid)
-        .text("since", utc_time(holder->since))
-        .flag("over", holder->finished);
-    if (!holder->user.empty()) members.text("user", holder->user).text("note", holder->note);
+    members.text("host", origin.host)
+        .number("pid", origin.pid)
+        .text("since", utc_time(origin.since))
+        .flag("over", !value.may_be_running());
+    if (!origin.user.empty()) members.text("user", origin.user).text("note", origin.note);
     who = members.done();
   }
 
   const bool ends = !status.remaining.is_infinite();
   object.json("holder", who)
       .number("ends_in_ms", ends ? std::optional(status.remaining.ms()) : std::nullopt)
-      .text("token", status.token);
-  if (const std::optional<store::Break> broken = store::parse_break(status.token))
-    object.json("break", action_json(broken->origin.since, broken->origin));
+      .text("token", value.token);
+  if (value.kind == core::LockValue::Kind::broken)
+    object.json("break", action_json(origin.since, origin));
 }
 
 std::string server_json(const job::Job& job, const job::Lock::Server& server) {
@@ -186,7 +188,7 @@ void add_job_state(JsonObject& object, const job::Job& job, Duration tolerance) 
 
   object.json("last_failure", failure ? run_json(*failure) : "null");
   if (job::has_current_acknowledgment(job)) {
-    const store::Holder origin = job.acknowledged.origin.value_or(store::Holder());
+    const core::Origin origin = job.acknowledged.origin.value_or(core::Origin());
     object.json("acknowledgment", action_json(job.acknowledged.time(), origin));
   }
 

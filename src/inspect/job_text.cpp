@@ -20,7 +20,7 @@ namespace {
 
 std::string key_text(const job::Job& job, const job::Lock& lock, const store::LockStatus& status) {
   if (!status.exists) return status.pause ? "paused" : "free";
-  return render::holder_text(status.token, holder_of(job, status), status.remaining, lock.key);
+  return render::holder_text(shown_value(job, status), status.remaining, lock.key);
 }
 
 std::string state_text(const job::Job& job, const job::Lock& lock) {
@@ -50,8 +50,8 @@ std::string detail_line(const std::string& text) {
 
 std::string details_text(const job::Job& job, const store::LockStatus& status) {
   std::vector<std::string> facts;
-  if (const auto holder = holder_of(job, status); holder && !holder->finished)
-    facts.push_back("since " + local_time(holder->since));
+  if (status.value.kind == core::LockValue::Kind::running)
+    facts.push_back("since " + local_time(shown_value(job, status).origin.since));
   if (status.fence > 0) facts.push_back(fmt::format("fencing token {}", status.fence));
   if (status.waiting != 0) facts.push_back(waiters_text(status.waiting));
   return fmt::to_string(fmt::join(facts, ", "));
@@ -102,8 +102,21 @@ std::string run_text(const job::Run& run) {
 
 /// Whether the holder in `notice` had already exited, and had left the lock to its survivors.
 bool had_survivors(const job::Job& job, const store::Notice& notice) {
-  const job::Run* const run = job.history.find(notice.detail);
+  const job::Run* const run = job.history.find(notice.holder.run);
   return run != nullptr && run->state == store::RunState::survivors && run->ended() <= notice.time;
+}
+
+std::string held_reason_text(const job::Job& job, const store::Notice& notice) {
+  const core::LockValue& holder = notice.holder;
+  if (holder.kind == core::LockValue::Kind::broken) return "lock held by --break";
+  if (!holder.is_written_by_run()) return "lock held by another client";
+
+  const core::Origin& origin = holder.origin;
+  if (holder.may_be_running() && had_survivors(job, notice))
+    return fmt::format("lock held for processes on {} that could not be killed", origin.host);
+  return fmt::format("lock {} by {} (pid {}) since {}",
+                     holder.may_be_running() ? "held" : "retained", origin.host, origin.pid,
+                     local_time(origin.since));
 }
 
 }  // namespace
@@ -140,11 +153,11 @@ std::vector<const job::Lock*> shown_slots(const job::Job& job) {
   return slots;
 }
 
-std::optional<store::Holder> holder_of(const job::Job& job, const store::LockStatus& status) {
-  std::optional<store::Holder> holder = store::parse_holder(status.token);
-  const job::Run* const run = job.history.find(status.token);
-  if (holder && run != nullptr) holder->since = run->started;
-  return holder;
+core::LockValue shown_value(const job::Job& job, const store::LockStatus& status) {
+  core::LockValue value = status.value;
+  const job::Run* const run = job.history.find(value.run);
+  if (value.is_written_by_run() && run != nullptr) value.origin.since = run->started;
+  return value;
 }
 
 std::string pauses_text(const job::Job& job) {
@@ -194,6 +207,8 @@ std::string result_text(const job::Run& run) {
     case store::RunState::unrecorded:
       return "not recorded";
     case store::RunState::running:
+      if (!run.broken_by) return "running";
+      return "running, despite --break" + (run.broken_by->empty() ? "" : " by " + *run.broken_by);
     case store::RunState::other:
       return run.state_name();
   }
@@ -215,21 +230,15 @@ std::string running_text(const job::Job& job) {
 }
 
 std::string skip_reason_text(const job::Job& job, const store::Notice& notice) {
-  const std::optional<store::Holder> run = store::parse_holder(notice.detail);
-  const std::string host = run ? run->host : "an unknown host";
-
   switch (notice.kind) {
     case store::Notice::Kind::held:
-      if (store::parse_break(notice.detail)) return "lock held by --break";
-      if (!run) return "lock held by another client";
-      if (!run->finished && had_survivors(job, notice))
-        return fmt::format("lock held for processes on {} that could not be killed", host);
-      return fmt::format("lock {} by {} (pid {}) since {}", run->finished ? "retained" : "held",
-                         host, run->pid, local_time(run->since));
+      return held_reason_text(job, notice);
     case store::Notice::Kind::other_schedule:
       return fmt::format("started under a different schedule, '{}'", printable(notice.detail));
     case store::Notice::Kind::wrong_clock:
-      return fmt::format("done too early, because the clock of {} was ahead", host);
+      return fmt::format(
+          "done too early, because the clock of {} was ahead",
+          notice.holder.is_written_by_run() ? notice.holder.origin.host : "an unknown host");
     case store::Notice::Kind::dialect:
       return fmt::format("the scheduler reads '{}' differently", printable(notice.detail));
     case store::Notice::Kind::late:

@@ -13,8 +13,8 @@ namespace redlock::inspect {
 std::string status_text(const job::Job& job);
 /// The slots that --status shows: all of --slots, or else those that are taken.
 std::vector<const job::Lock*> shown_slots(const job::Job& job);
-/// The holder in `status` as recorded in its token, with the start time of the job's history.
-std::optional<store::Holder> holder_of(const job::Job& job, const store::LockStatus& status);
+/// The value in `status`, but with the start time that the job's history has for its run.
+core::LockValue shown_value(const job::Job& job, const store::LockStatus& status);
 
 /// A line for each of the job's `pauses`, and another for its glob.
 std::string pauses_text(const job::Job& job);

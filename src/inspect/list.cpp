@@ -18,6 +18,12 @@ std::string ends_in_cell(Duration remaining) {
   return remaining.is_infinite() ? "never" : format_duration(remaining);
 }
 
+std::string pid_cell(const core::LockValue& value) {
+  if (value.kind == core::LockValue::Kind::retained) return "done";
+  if (value.kind == core::LockValue::Kind::broken) return "broken";
+  return std::to_string(value.origin.pid);
+}
+
 /// Adds one row for the job's holder and one for its pause, as far as it has them.
 void add_lock_rows(SparseTable& table, const job::Job& job) {
   const auto servers = [&job](std::size_t count) {
@@ -27,24 +33,21 @@ void add_lock_rows(SparseTable& table, const job::Job& job) {
   const job::Lock& lock = job.lock();
   if (const std::optional<store::LockStatus>& status = lock.status) {
     const std::string left = ends_in_cell(status->remaining);
-    if (const auto holder = store::parse_holder(status->token)) {
-      const std::string pid = holder->finished ? "done" : std::to_string(holder->pid);
-      table.add({printable(job.name), holder->host, pid, local_time(holder->since), left,
-                 servers(lock.agreeing), render::printable_occurrence(lock.occurrence),
-                 holder->user, holder->note});
-    } else if (const std::optional<store::Break> broken = store::parse_break(status->token)) {
-      const store::Holder& origin = broken->origin;
-      table.add({printable(job.name), origin.host, "broken", local_time(origin.since), left,
-                 servers(lock.agreeing), "", origin.user, origin.note});
+    const core::LockValue& value = status->value;
+    if (value.has_acquired()) {
+      const core::Origin& origin = value.origin;
+      table.add({printable(job.name), origin.host, pid_cell(value), local_time(origin.since), left,
+                 servers(lock.agreeing), render::printable_occurrence(lock.occurrence), origin.user,
+                 origin.note});
     } else {
-      const char* const who =
-          store::is_reservation(status->token) ? "the next waiter" : "another program";
+      const bool is_reserved = value.kind == core::LockValue::Kind::reservation;
+      const char* const who = is_reserved ? "the next waiter" : "another program";
       table.add({printable(job.name), who, "-", "-", left, servers(lock.agreeing)});
     }
   }
 
   if (!job.pause) return;
-  const store::Holder& origin = job.pause->origin;
+  const core::Origin& origin = job.pause->origin;
   table.add({printable(job.name), origin.host, "paused", local_time(origin.since),
              ends_in_cell(job.pause->remaining), servers(job.pause_spread.with.size()), "",
              origin.user, origin.note});

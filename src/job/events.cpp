@@ -12,7 +12,7 @@ namespace redlock::job {
 namespace {
 
 Event event_of(const core::Start& start, const Job& job, const JobCopies& copies) {
-  Event event{.details = store::details_of(start), .counts = start.counts()};
+  Event event{.details = start.details, .counts = start.counts()};
   if (const Run* const listed = job.history.find(start.run)) {
     event.run = *listed;
     event.is_listed = true;
@@ -79,11 +79,11 @@ core::Starts recent_starts(const store::OccurrenceRecord& record, std::size_t co
   bool has_scheduled_success = false;
   // A start may lack its details, so a mark shows a schedule too.
   bool has_schedule = record.marks.schedule || record.marks.paused;
-  for (const store::StoredOccurrence& occurrence : record.occurrences) {
+  for (const core::StoredOccurrence& occurrence : record.occurrences) {
     if (has_scheduled_success && starts.size() >= std::max(count, kComparedStarts)) break;
     for (const core::Start& start : occurrence.starts) {
       starts.push_back(start);
-      const bool is_scheduled = !store::details_of(start).schedule.empty();
+      const bool is_scheduled = !start.details.schedule.empty();
       has_schedule = has_schedule || is_scheduled;
       if (start.state != core::Start::State::succeeded) continue;
       has_scheduled_success = has_scheduled_success || is_scheduled;

@@ -19,7 +19,7 @@ struct Event {
   WallTime time = {};
   /// When the first run with this schedule wrote the mark; for a start, the same as `time`.
   WallTime first_time = {};
-  store::StartDetails details = {};
+  core::StartDetails details = {};
   /// The run of a start, with the history's state and duration if `is_listed`; nullopt for a mark.
   std::optional<Run> run = {};
   bool is_listed = false;

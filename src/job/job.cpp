@@ -6,11 +6,9 @@
 
 namespace redlock::job {
 
-bool Lock::may_have_command() const {
+bool Lock::is_in_use() const {
   return std::ranges::any_of(servers, [](const Server& server) {
-    if (!server.has_key()) return false;
-    const std::optional<store::Holder> origin = store::parse_holder(server.status->token);
-    return !origin || !origin->finished;
+    return server.has_key() && server.status->value.kind != core::LockValue::Kind::retained;
   });
 }
 
@@ -27,16 +25,17 @@ bool Lock::has_queue() const {
                              [](auto& one) { return one.status && one.status->has_queue; });
 }
 
-bool Lock::is_running(std::string_view run) const {
+bool Lock::may_be_running(std::string_view run) const {
   if (state == State::free) return false;
-  if (state == State::held) return status->is_running(run);
+  if (state == State::held) return status->value.may_be_running(run);
   return std::ranges::any_of(servers, [run](const Server& server) {
-    return server.status && server.status->is_running(run);
+    return server.status && server.status->value.may_be_running(run);
   });
 }
 
 const Run* RunHistory::find(std::string_view run) const {
-  const auto found = std::ranges::find(runs, run.substr(0, store::kIdDigits), &Run::id);
+  if (run.empty()) return nullptr;
+  const auto found = std::ranges::find(runs, store::history_id(run), &Run::id);
   return found == runs.end() ? nullptr : &*found;
 }
 

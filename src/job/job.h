@@ -14,13 +14,13 @@
 #include "base/time.h"
 #include "base/wall_time.h"
 #include "core/occurrence.h"
+#include "core/start_details.h"
 #include "job/problem.h"
 #include "schedule/expression.h"
 #include "store/history.h"
 #include "store/incident_notices.h"
 #include "store/lock_status.h"
 #include "store/schedule_marks.h"
-#include "store/start_details.h"
 
 namespace redlock::job {
 
@@ -57,19 +57,21 @@ struct Lock {
   std::string occurrence = {};
 
   bool is_taken() const { return state == State::held || state == State::split; }
-  /// Whether COMMAND may be running: some server has a key that is not marked as finished.
-  bool may_have_command() const;
+  /// Whether some server has a key that is more than a cooldown: a run may be running or about to
+  /// start, or another program has the lock.
+  bool is_in_use() const;
   /// The longest wait queue of any server; nullopt if none could be read.
   std::optional<std::int64_t> waiting() const;
   /// Whether any server has a wait queue.
   bool has_queue() const;
   /// Whether COMMAND of `run`, a run ID or its prefix, may be running under this lock. One server
-  /// with its token is enough only if no quorum contradicts it.
-  bool is_running(std::string_view run) const;
+  /// that shows this is enough only if no quorum contradicts it.
+  bool may_be_running(std::string_view run) const;
 };
 
-/// A run that has acquired the lock. Its state is `unknown` if it has ended without a recorded
-/// result, and `unrecorded` if it did not write a history.
+/// A run that has acquired the lock. Without a recorded result, its state is `running` as long as
+/// Lock::may_be_running() says so, and then `broken` or `unknown`. It is `unrecorded` if the run
+/// did not write a history.
 struct Run : store::HistoryEntry {
   /// The start, by its host's clock or, if that is clearly wrong, ours.
   WallTime started = {};
@@ -102,7 +104,7 @@ struct RunHistory {
   /// If false, no quorum could be read, and runs may be missing.
   bool is_complete = true;
 
-  /// The run with this ID or token; nullptr if it is not listed.
+  /// The run with this ID; nullptr if it is not listed, or `run` is empty.
   const Run* find(std::string_view run) const;
   /// The latest run that is not running; nullptr if there is none.
   const Run* last_ended() const;
@@ -147,12 +149,12 @@ inline constexpr Seconds kSameRun{5};
 /// The schedule of a job's latest run with --schedule, and what follows from it; due_time.h has
 /// the rules.
 struct Schedule {
-  /// The schedule and its time zone, as in store::StartDetails; not sanitized.
+  /// The schedule and its time zone, as in core::StartDetails; not sanitized.
   std::string expression;
   std::string zone;
   schedule::DstRule dst_rule = schedule::DstRule::cron;
   /// The latest other schedule or zone, if recent runs alternate between several.
-  std::optional<store::StartDetails> alternative = {};
+  std::optional<core::StartDetails> alternative = {};
   /// Why this host cannot compute scheduled times and knows only the stored ones; empty if it can.
   std::string problem = {};
 

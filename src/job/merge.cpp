@@ -95,7 +95,7 @@ void count_votes(Lock& lock) {
     if (server.status && !server.has_key()) ++free;
 
     if (!server.has_key()) continue;
-    const std::size_t votes = ++tokens[server.status->token];
+    const std::size_t votes = ++tokens[server.status->value.token];
     if (votes <= lock.agreeing) continue;
     lock.agreeing = votes;
     lock.status = server.status;
@@ -103,7 +103,7 @@ void count_votes(Lock& lock) {
 
   // Takes the largest TTL, fencing token and queue length of the servers that have this holder.
   for (const Lock::Server& server : lock.servers) {
-    if (!server.has_key() || server.status->token != lock.status->token) continue;
+    if (!server.has_key() || server.status->value.token != lock.status->value.token) continue;
     lock.status->remaining = std::max(lock.status->remaining, server.status->remaining);
     lock.status->fence = std::max(lock.status->fence, server.status->fence);
     lock.status->waiting = std::max(lock.status->waiting, server.status->waiting);
@@ -132,7 +132,7 @@ void merge_locks(const config::Config& config, Job& job, const JobCopies& copies
               .slot = slot};
     for (const JobCopy& copy : copies) lock.servers.push_back(server_of(copy, slot));
     count_votes(lock);
-    if (lock.status) lock.occurrence = occurrence_of(lock.status->token, copies);
+    if (lock.status) lock.occurrence = occurrence_of(lock.status->value.run, copies);
 
     std::vector<Lock>& locks = configured.contains(slot) ? job.locks : job.other_slots;
     locks.push_back(std::move(lock));
@@ -197,7 +197,7 @@ Job merge(const config::Config& config, std::string name, const JobCopies& copie
 
 std::string occurrence_of(const std::string& run, const JobCopies& copies) {
   for (const JobCopy& copy : copies) {
-    const auto found = copy.occurrence_ids.find(run.substr(0, store::kIdDigits));
+    const auto found = copy.occurrence_ids.find(store::history_id(run));
     if (found != copy.occurrence_ids.end()) return found->second;
   }
   return {};

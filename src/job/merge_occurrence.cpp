@@ -9,13 +9,12 @@
 #include "core/deadlines.h"
 #include "core/occurrence.h"
 #include "job/merge.h"
-#include "store/start_details.h"
 
 namespace redlock::job {
 namespace {
 
 bool is_running(const core::Start& start, const Job& job) {
-  return start.state == core::Start::State::running && job.lock().is_running(start.run);
+  return start.state == core::Start::State::running && job.lock().may_be_running(start.run);
 }
 
 using Recency = std::tuple<bool, std::ptrdiff_t, WallTime>;
@@ -24,14 +23,14 @@ using Recency = std::tuple<bool, std::ptrdiff_t, WallTime>;
 /// older ones are compared by the clocks of their hosts.
 Recency recency_of(const core::Start& start, const Job& job) {
   const Run* const run = job.history.find(start.run);
-  if (run == nullptr) return {false, 0, store::start_time(start)};
+  if (run == nullptr) return {false, 0, start.began()};
   return {true, job.history.runs.data() - run, kEpoch};
 }
 
 core::Starts counted_starts(const JobCopies& copies, const std::string& id) {
   core::Starts starts;
   for (const JobCopy& copy : copies) {
-    const auto found = std::ranges::find(copy.record.occurrences, id, &store::StoredOccurrence::id);
+    const auto found = std::ranges::find(copy.record.occurrences, id, &core::StoredOccurrence::id);
     if (found != copy.record.occurrences.end()) core::merge(starts, found->starts);
   }
 
@@ -46,7 +45,7 @@ std::string current_id(const Job& job, const JobCopies& copies) {
   std::optional<Recency> latest_start;
   for (const JobCopy& copy : copies) {
     bool is_first = true;
-    for (const store::StoredOccurrence& occurrence : copy.record.occurrences) {
+    for (const core::StoredOccurrence& occurrence : copy.record.occurrences) {
       const core::Starts starts = counted_starts(copies, occurrence.id);
       for (const core::Start& start : starts) {
         if (is_running(start, job)) return occurrence.id;

@@ -14,7 +14,6 @@
 #include "base/wall_time.h"
 #include "core/deadlines.h"
 #include "job/merge.h"
-#include "store/token.h"
 
 namespace redlock::job {
 namespace {
@@ -105,9 +104,10 @@ void add_run(std::vector<Run>& runs, store::HistoryEntry run, const Now& now) {
   runs.push_back({std::move(run), started});
 }
 
-bool holds_a_lock(const Job& job, const std::string& run) {
-  return std::ranges::any_of(job.all_locks(),
-                             [&run](const Lock* lock) { return lock->is_running(run); });
+RunState state_without_end(const Job& job, const store::HistoryEntry& run) {
+  const auto has_run = [&run](const Lock* lock) { return lock->may_be_running(run.id); };
+  if (std::ranges::any_of(job.all_locks(), has_run)) return RunState::running;
+  return run.state == RunState::broken ? RunState::broken : RunState::unknown;
 }
 
 /// Adds the runs that the histories list. A real run is on at least `min_servers` of the `copies`.
@@ -120,8 +120,7 @@ void add_recorded_runs(RunHistory& history, const Job& job, const Histories& cop
 
     // Skips an attempt that got the lock on only a minority of the servers: it never ran COMMAND.
     if (!entry.took && run.start_ages.size() < min_servers) continue;
-    if (!entry.took && entry.state != RunState::broken)
-      entry.state = holds_a_lock(job, id) ? RunState::running : RunState::unknown;
+    if (!entry.took) entry.state = state_without_end(job, entry);
 
     const Duration took = entry.took.value_or(Duration());
     const Duration by_host = age_of(entry.origin.since, now);
@@ -160,21 +159,27 @@ void add_latest_run(std::vector<Run>& runs, store::HistoryEntry run, const Now& 
   add_run(runs, std::move(run), now);
 }
 
+/// The origin of the run that has acquired the lock. --break has replaced it, but the fencing token
+/// is the time of its start in ms.
+core::Origin origin_of_run(const store::LockStatus& lock) {
+  if (lock.value.is_written_by_run()) return lock.value.origin;
+  return {.host = "unknown", .since = from_unix(static_cast<std::int64_t>(lock.fence / 1000))};
+}
+
 /// Adds the holders that no history lists. Returns whether there was one.
 bool add_unlisted_holders(RunHistory& history, const Job& job, std::size_t min_servers,
                           const Now& now) {
   bool added = false;
   for (const Lock* lock : job.all_locks()) {
     if (lock->agreeing < min_servers) continue;
-    const std::string& token = lock->status->token;
-    const std::optional<store::Holder> origin = store::parse_holder(token);
-    if (!origin || history.find(token) != nullptr) continue;
+    const core::LockValue& value = lock->status->value;
+    if (!value.has_acquired() || history.find(value.run) != nullptr) continue;
 
     add_latest_run(history.runs,
-                   {.id = token.substr(0, store::kIdDigits),
+                   {.id = store::history_id(value.run),
                     .slot = lock->slot,
-                    .origin = *origin,
-                    .state = origin->finished ? RunState::unrecorded : RunState::running},
+                    .origin = origin_of_run(*lock->status),
+                    .state = value.may_be_running() ? RunState::running : RunState::unrecorded},
                    now);
     added = true;
   }

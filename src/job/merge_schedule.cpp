@@ -35,8 +35,8 @@ Events scheduled_events(const Events& events, ScheduledTimes& times) {
 
 /// The latest other schedule, if recent runs have changed back from it (A, B, A), or if many are in
 /// use at once, as when each host has its own minute.
-std::optional<store::StartDetails> alternative_of(const Job& job, const Events& events,
-                                                  ScheduledTimes& times) {
+std::optional<core::StartDetails> alternative_of(const Job& job, const Events& events,
+                                                 ScheduledTimes& times) {
   const Event* other = nullptr;
   std::set<std::string> others_in_use;
   std::size_t compared = 0;

@@ -44,7 +44,7 @@ std::optional<MissedTimes> times_between(const schedule::Timetable& times, WallT
 }
 
 /// Who has set the pause that has skipped a time of `gap`, if the mark of a refused run tells.
-std::optional<store::Holder> paused_by(const Job& job, const MissedTimes& gap) {
+std::optional<core::Origin> paused_by(const Job& job, const MissedTimes& gap) {
   if (!gap.is_paused || !job.paused_run || !job.paused_run->paused_by) return std::nullopt;
 
   // A pause that has refused only a much later start, as by hand, has not skipped the time.

@@ -24,7 +24,7 @@ struct MissedTimes {
   /// Whether these times were skipped because of a pause.
   bool is_paused = false;
   /// Who has set the last pause that has refused a run for one of these times; nullopt if unknown.
-  std::optional<store::Holder> paused_by = {};
+  std::optional<core::Origin> paused_by = {};
 };
 
 /// The scheduled times without a run since the oldest listed run, latest first. Omits times during

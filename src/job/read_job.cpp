@@ -33,15 +33,14 @@ bool has_slot_runs(const store::History& history) {
                              [](const store::HistoryEntry& run) { return run.slot > 0; });
 }
 
-/// Whether `history` lists `run`, which is a run ID, a token or a HistoryEntry::id.
+/// Whether `history` lists `run`, which is a run ID or a HistoryEntry::id.
 bool has_run(const store::History& history, const std::string& run) {
-  const std::string id = run.substr(0, store::kIdDigits);
-  return std::ranges::contains(history.runs, id, &store::HistoryEntry::id);
+  return std::ranges::contains(history.runs, store::history_id(run), &store::HistoryEntry::id);
 }
 
 bool holds_lock(const JobCopy& copy, const std::string& run) {
-  return std::ranges::any_of(copy.locks,
-                             [&run](const auto& lock) { return lock.second.is_running(run); });
+  return std::ranges::any_of(
+      copy.locks, [&run](const auto& lock) { return lock.second.value.may_be_running(run); });
 }
 
 /// Whether the history and the record agree with the locks.
@@ -50,7 +49,7 @@ bool is_consistent(const JobCopy& copy) {
     if (!run.took && !holds_lock(copy, run.id)) return false;
   }
 
-  for (const store::StoredOccurrence& occurrence : copy.record.occurrences) {
+  for (const core::StoredOccurrence& occurrence : copy.record.occurrences) {
     for (const core::Start& start : occurrence.starts) {
       if (start.state == core::Start::State::running && !holds_lock(copy, start.run)) return false;
     }
@@ -64,11 +63,11 @@ bool is_consistent(const JobCopy& copy) {
 /// the latest run, those in the history or in `copy.starts`, and those that hold a lock.
 void index_occurrences(JobCopy& copy, const store::OccurrenceRecord& record, bool keeps_all) {
   std::size_t index = 0;
-  for (const store::StoredOccurrence& occurrence : record.occurrences) {
+  for (const core::StoredOccurrence& occurrence : record.occurrences) {
     for (const core::Start& start : occurrence.starts) {
       const bool is_recent = index++ < std::max<std::size_t>(copy.starts.size(), 1);
       if (keeps_all || is_recent || has_run(copy.history, start.run) || holds_lock(copy, start.run))
-        copy.occurrence_ids.emplace(start.run.substr(0, store::kIdDigits), occurrence.id);
+        copy.occurrence_ids.emplace(store::history_id(start.run), occurrence.id);
     }
   }
 }
@@ -79,13 +78,13 @@ void drop_new_starts(store::OccurrenceRecord& record, const JobCopy& copy) {
     if (start.state != core::Start::State::running) return false;
     return !holds_lock(copy, start.run) && copy.record.id_of_run(start.run).empty();
   };
-  for (store::StoredOccurrence& occurrence : record.occurrences)
+  for (core::StoredOccurrence& occurrence : record.occurrences)
     std::erase_if(occurrence.starts, is_new);
 }
 
-void add_archived_starts(store::OccurrenceRecord& record, const store::StoredOccurrence& archived) {
+void add_archived_starts(store::OccurrenceRecord& record, const core::StoredOccurrence& archived) {
   const auto recent =
-      std::ranges::find(record.occurrences, archived.id, &store::StoredOccurrence::id);
+      std::ranges::find(record.occurrences, archived.id, &core::StoredOccurrence::id);
   if (recent == record.occurrences.end()) {
     record.occurrences.push_back(archived);
     return;
@@ -128,7 +127,7 @@ class JobReader : public client::Pipeline {
       // Reads the lock first, because there is no history that would have to agree with it.
       read_lock(copy, copy.key, 0, [this, &copy] {
         store::LockStatus& lock = copy.locks[0];
-        if (store::parse_holder(lock.token)) return read_occurrences(copy, false);
+        if (lock.value.has_acquired()) return read_occurrences(copy, false);
         // Without a prefix this may be any key, so one without a token and an expiry is no lock.
         if (config_.lock.prefix.empty() && lock.remaining.is_infinite()) lock.exists = false;
       });
@@ -208,7 +207,7 @@ class JobReader : public client::Pipeline {
     }
     index_occurrences(copy, record, /*keeps_all=*/!is_listing_);
 
-    if (is_listing_) record.occurrences = std::vector<store::StoredOccurrence>();
+    if (is_listing_) record.occurrences = std::vector<core::StoredOccurrence>();
     if (is_recheck) drop_new_starts(record, copy);
     copy.record = std::move(record);
   }
@@ -221,7 +220,7 @@ class JobReader : public client::Pipeline {
       // A denied archive makes the occurrence unknown, unless the record still has it.
       const bool is_denied = redis::is_key_denied(reply.text);
       const bool is_recent =
-          std::ranges::contains(copy.record.occurrences, id, &store::StoredOccurrence::id);
+          std::ranges::contains(copy.record.occurrences, id, &core::StoredOccurrence::id);
       if (copy.record.error || (is_denied && is_recent)) return;
 
       const store::OccurrenceRecord archive = store::parse_record(reply, key, id);
@@ -229,8 +228,7 @@ class JobReader : public client::Pipeline {
       if (archive.error && !archive.is_invalid && !is_denied)
         set_read_failure(copy.detail_failure, key, "occurrence record", reply);
 
-      const auto archived =
-          std::ranges::find(archive.occurrences, id, &store::StoredOccurrence::id);
+      const auto archived = std::ranges::find(archive.occurrences, id, &core::StoredOccurrence::id);
       if (archived != archive.occurrences.end()) add_archived_starts(copy.record, *archived);
     });
   }
@@ -351,7 +349,7 @@ class JobReader : public client::Pipeline {
     read_lock(copy, key, slot, [this, &copy, key, slot] {
       read_history(copy, key, [&copy, slot](const store::History& own) {
         const store::LockStatus& lock = copy.locks.at(slot);
-        const bool is_separate_job = lock.exists ? has_run(own, lock.token) : own.fence > 0;
+        const bool is_separate_job = lock.exists ? has_run(own, lock.value.run) : own.fence > 0;
         if (is_separate_job) copy.locks.erase(slot);
       });
     });

@@ -12,7 +12,7 @@
 
 namespace redlock::job {
 
-inline schedule::DstRule dst_rule_of(const store::StartDetails& details) {
+inline schedule::DstRule dst_rule_of(const core::StartDetails& details) {
   return details.has_systemd_dst ? schedule::DstRule::systemd : schedule::DstRule::cron;
 }
 
@@ -21,7 +21,7 @@ inline schedule::DstRule dst_rule_of(const store::StartDetails& details) {
 class ScheduledTimes {
  public:
   /// `current` and `events` must outlive this object.
-  ScheduledTimes(const store::StartDetails& current, const Events& events)
+  ScheduledTimes(const core::StartDetails& current, const Events& events)
       : current_(current),
         events_(events),
         timetable_(
@@ -32,7 +32,7 @@ class ScheduledTimes {
     if (timetable_) return timetable_.value().first_after(time);
 
     for (const Event& event : events_) {
-      const store::StartDetails& stored = event.details;
+      const core::StartDetails& stored = event.details;
       const bool covers_time = time >= stored.due - Seconds(1) && time < stored.next_due;
       if (!covers_time || !is_identical(stored)) continue;
       return time < stored.due ? stored.due : stored.next_due;
@@ -54,7 +54,7 @@ class ScheduledTimes {
 
   /// Whether a run with `other` belongs to this schedule. With a different zone name it does if its
   /// stored times fit, because zones have aliases, and hourly times are the same in most zones.
-  bool includes(const store::StartDetails& other) {
+  bool includes(const core::StartDetails& other) {
     if (is_identical(other)) return true;
     return has_same_times(other.schedule) && timetable_ &&
            timetable_.value().last_until(other.due) == other.due &&
@@ -72,11 +72,11 @@ class ScheduledTimes {
     return known->second == schedule::Comparison::same_times;
   }
 
-  bool is_identical(const store::StartDetails& other) {
+  bool is_identical(const core::StartDetails& other) {
     return other.zone == current_.zone && has_same_times(other.schedule);
   }
 
-  const store::StartDetails& current_;
+  const core::StartDetails& current_;
   const Events& events_;
   const Result<schedule::Timetable> timetable_;
   std::string problem_;

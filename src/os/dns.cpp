@@ -102,16 +102,16 @@ BuiltIn built_in_services(std::string_view file) {
     // Discard any earlier `hosts:` line, because glibc uses the last one.
     found = {.services = "", .all = true};
     bool in_action = false;
-    for (const std::string_view token : split_words(line)) {
-      in_action = in_action || token.starts_with('[');
-      if (!in_action && token != "files" && token != "dns") {
+    for (const std::string_view word : split_words(line)) {
+      in_action = in_action || word.starts_with('[');
+      if (!in_action && word != "files" && word != "dns") {
         found.all = false;
         break;
       }
-      if (token.ends_with(']')) in_action = false;
+      if (word.ends_with(']')) in_action = false;
 
       if (!found.services.empty()) found.services += ' ';
-      found.services += token;
+      found.services += word;
     }
   }
   return found;

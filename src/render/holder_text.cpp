@@ -19,14 +19,27 @@ WallTime end_time(const store::Pause& pause) {
   return whole_seconds(os::wall_now_ms() + whole_ms(pause.remaining));
 }
 
-}  // namespace
-
-std::string user_and_host(const store::Holder& holder) {
-  return holder.user.empty() ? holder.host : holder.user + " on " + holder.host;
+std::string run_holder_text(const core::Origin& origin) {
+  const WallTime since = std::clamp(origin.since, kEpoch, from_unix(1LL << 40));
+  const Duration age = to_duration(std::max(os::wall_now() - since, Seconds(0)));
+  return fmt::format("held by {} (pid {}) for {}", user_and_host(origin), origin.pid,
+                     age > Duration() ? format_duration(age) : "less than 1s");
 }
 
-std::string note_suffix(const store::Holder& holder) {
-  return holder.note.empty() ? "" : "; note: " + holder.note;
+std::string retained_text(const core::Origin& origin, Duration left) {
+  const std::string user = origin.user.empty() ? "" : " (user " + origin.user + ")";
+  return fmt::format("ran on {}{} at {}, free again in {}{}", origin.host, user,
+                     local_time(origin.since), format_duration(left), note_suffix(origin));
+}
+
+}  // namespace
+
+std::string user_and_host(const core::Origin& origin) {
+  return origin.user.empty() ? origin.host : origin.user + " on " + origin.host;
+}
+
+std::string note_suffix(const core::Origin& origin) {
+  return origin.note.empty() ? "" : "; note: " + origin.note;
 }
 
 std::string pause_text(const store::Pause& pause) {
@@ -50,33 +63,31 @@ JsonObject pause_json(const store::Pause& pause) {
       .json("note", pause.origin.note.empty() ? "null" : json_string(pause.origin.note));
 }
 
-std::string holder_text(const std::string& token, const std::optional<store::Holder>& holder,
-                        Duration left, const LockKey& key) {
-  if (store::is_reservation(token)) return "just released and reserved for the next waiter";
-  if (const auto origin = store::parse_pause(token)) return pause_text({*origin, left});
-
-  std::string note;
-  std::string text = "held by another program";
-  if (token.empty()) {
-    text = "held by another program (unknown format)";
-  } else if (const std::optional<store::Break> broken = store::parse_break(token)) {
-    note = note_suffix(broken->origin);
-    text = fmt::format("held by the --break of {} since {}", user_and_host(broken->origin),
-                       local_time(broken->origin.since));
-  } else if (holder) {
-    note = note_suffix(*holder);
-    if (holder->finished && !left.is_infinite()) {
-      const std::string user = holder->user.empty() ? "" : " (user " + holder->user + ")";
-      return fmt::format("ran on {}{} at {}, free again in {}{}", holder->host, user,
-                         local_time(holder->since), format_duration(left), note);
-    }
-
-    const WallTime since = std::clamp(holder->since, kEpoch, from_unix(1LL << 40));
-    const Duration age = to_duration(std::max(os::wall_now() - since, Seconds(0)));
-    text = fmt::format("held by {} (pid {}) for {}", user_and_host(*holder), holder->pid,
-                       age > Duration() ? format_duration(age) : "less than 1s");
+std::string holder_text(const core::LockValue& value, Duration left, const LockKey& key) {
+  const core::Origin& origin = value.origin;
+  std::string text;
+  switch (value.kind) {
+    case core::LockValue::Kind::reservation:
+      return "just released and reserved for the next waiter";
+    case core::LockValue::Kind::pause:
+      return pause_text({origin, left});
+    case core::LockValue::Kind::retained:
+      if (!left.is_infinite()) return retained_text(origin, left);
+      [[fallthrough]];
+    case core::LockValue::Kind::running:
+      text = run_holder_text(origin);
+      break;
+    case core::LockValue::Kind::broken:
+      text = fmt::format("held by the --break of {} since {}", user_and_host(origin),
+                         local_time(origin.since));
+      break;
+    case core::LockValue::Kind::foreign:
+      text = "held by another program";
+      if (value.token.empty()) text += " (unknown format)";
+      break;
   }
 
+  const std::string note = note_suffix(origin);
   if (left.is_infinite()) {
     return fmt::format(
         "{}; it never expires: the key '{}' has no TTL; delete it manually if its holder is no "
@@ -99,8 +110,7 @@ std::string holder_text(const core::Lease& lease, const std::vector<LockKey>& sl
 
   // Pass the key of `report->slot`, although `holder` may be that of a slot that expires earlier.
   // The text names the key only if it has no TTL, and then no other slot expires earlier.
-  std::string text = holder_text(holder.token, store::parse_holder(holder.token), left,
-                                 slot_keys.at(report->slot));
+  std::string text = holder_text(holder.value, left, slot_keys.at(report->slot));
   if (slots == 1 || holder.is_pause) return text;
   return fmt::format("all {} slots are in use; next to expire: {}", slots, text);
 }

@@ -1,7 +1,6 @@
 // Describes the holder of a lock.
 #pragma once
 
-#include <optional>
 #include <string>
 #include <vector>
 
@@ -9,8 +8,8 @@
 #include "base/strong.h"
 #include "base/time.h"
 #include "core/lease.h"
+#include "core/lock_value.h"
 #include "store/pause.h"
-#include "store/token.h"
 
 namespace redlock::render {
 
@@ -18,15 +17,13 @@ namespace redlock::render {
 /// lease ends in 21.3s". With several slots, describes the one that expires first.
 std::string holder_text(const core::Lease& lease, const std::vector<LockKey>& slot_keys,
                         TimePoint now);
-/// Describes the holder whose `token` is in `key`, which expires in `left`. `holder` is the parsed
-/// token, in which the caller may have corrected the time; nullopt if it is not a run's token.
-std::string holder_text(const std::string& token, const std::optional<store::Holder>& holder,
-                        Duration left, const LockKey& key);
+/// Describes the holder of `key`, which has `value` and expires in `left`.
+std::string holder_text(const core::LockValue& value, Duration left, const LockKey& key);
 
 /// Returns "alice on web-07", or only the host if no user is stored.
-std::string user_and_host(const store::Holder& holder);
+std::string user_and_host(const core::Origin& origin);
 /// Returns "; note: TEXT" or "". It must end a message, so that TEXT cannot pass for another part.
-std::string note_suffix(const store::Holder& holder);
+std::string note_suffix(const core::Origin& origin);
 
 /// Returns "paused by alice on web-07 until 2026-12-25 06:00:00 (7h59m left); note: maintenance".
 std::string pause_text(const store::Pause& pause);

@@ -8,16 +8,9 @@
 #include "base/printable.h"
 #include "base/wall_time.h"
 #include "os/signals.h"
-#include "store/start_details.h"
-#include "store/token.h"
 
 namespace redlock::render {
 namespace {
-
-std::string holder_origin_text(const std::optional<store::Holder>& origin) {
-  if (!origin) return "on an unknown host";
-  return fmt::format("on {} at {}", origin->host, local_time(origin->since));
-}
 
 std::string shell_argument(std::string_view value, const char* placeholder) {
   if (value.starts_with('-') || printable_occurrence(value) != value) return placeholder;
@@ -48,17 +41,17 @@ std::string occurrence_name(std::string_view id) {
   return fmt::format("occurrence '{}'", printable_occurrence(id));
 }
 
-std::string origin_text(const core::Start& start) {
-  return holder_origin_text(store::parse_holder(start.token));
+std::string origin_text(const core::Origin& origin) {
+  return fmt::format("on {} at {}", origin.host, local_time(origin.since));
 }
 
-std::string origin_text(std::string_view origin) {
-  return holder_origin_text(store::parse_origin(origin));
+std::string origin_text(const core::Start& start) {
+  return start.origin ? origin_text(*start.origin) : "on an unknown host";
 }
 
 std::string ending_text(const core::Start& start) {
   if (start.state == core::Start::State::succeeded) {
-    const int signal = store::details_of(start).forwarded_signal;
+    const int signal = start.details.forwarded_signal;
     return signal == 0 ? "succeeded" : "exited with status 0 after " + os::signal_name(signal);
   }
   if (start.state == core::Start::State::running) {
@@ -95,7 +88,7 @@ std::string exhausted_text(const config::LockConfig& lock, const core::Starts& s
   std::string text = "no attempts left for " + occurrence_name(lock.occurrence.id);
   // `starts` can be empty, because a late reply may have cancelled a start since the decision.
   if (!starts.empty()) {
-    const core::Start& last = *std::ranges::max_element(starts, {}, store::start_time);
+    const core::Start& last = *std::ranges::max_element(starts, {}, &core::Start::began);
     text += fmt::format(": attempt {}{} started {} and {}", starts.size(),
                         starts.size() > core::kMaxStarts ? " or later" : "", origin_text(last),
                         ending_text(last));
@@ -106,7 +99,7 @@ std::string exhausted_text(const config::LockConfig& lock, const core::Starts& s
                      forget_advice(lock));
 }
 
-std::string unfinished_text(std::string_view origin) {
+std::string unfinished_text(const core::Origin& origin) {
   return fmt::format(
       "the previous run, started {}, recorded no result (it died or lost the lock); check whether "
       "its work was completed",
@@ -114,10 +107,10 @@ std::string unfinished_text(std::string_view origin) {
 }
 
 std::string start_json(const core::Start& start) {
-  const std::optional<store::Holder> origin = store::parse_holder(start.token);
+  const std::optional<core::Origin>& origin = start.origin;
   const std::optional<std::int64_t> value = start.value;
   const bool exited = start.result == "success" || start.result == "failure";
-  const store::StartDetails details = store::details_of(start);
+  const core::StartDetails& details = start.details;
 
   JsonObject object;
   object.json("host", origin ? json_string(origin->host) : "null")

@@ -16,9 +16,8 @@ std::string printable_occurrence(std::string_view id);
 std::string occurrence_name(std::string_view id);
 
 /// Where and when the run started: "on web-07 at 2026-12-25 02:30:01".
+std::string origin_text(const core::Origin& origin);
 std::string origin_text(const core::Start& start);
-/// Where and when a run started, given its core::PastRun::origin.
-std::string origin_text(std::string_view origin);
 /// How a run ended, given that it no longer holds the lock: "exited with status 3".
 std::string ending_text(const core::Start& start);
 
@@ -32,8 +31,8 @@ std::string retry_option(const core::Starts& starts);
 std::string already_done_text(const config::LockConfig& lock, std::string_view details);
 /// The message for an occurrence that has no attempts left, given the starts that count.
 std::string exhausted_text(const config::LockConfig& lock, const core::Starts& starts);
-/// The message for a previous holder without a result, given its core::PastRun::origin.
-std::string unfinished_text(std::string_view origin);
+/// The message for a previous run without a result.
+std::string unfinished_text(const core::Origin& origin);
 
 /// Formats `start` as JSON: host, pid, began, outcome, exit_status, signal and, if stored,
 /// forwarded_signal, schedule and time_zone. The outcome is `unfinished` if no end is recorded.

@@ -11,7 +11,6 @@
 #include "os/identity.h"
 #include "render/holder_text.h"
 #include "render/occurrence_text.h"
-#include "store/start_details.h"
 
 namespace redlock::report {
 namespace {
@@ -112,8 +111,7 @@ std::string other_schedule_text(const config::OccurrenceConfig& occurrence,
   const std::string reason = fmt::format(
       "it was started {} under a different schedule, '{}' instead of '{}'; give each "
       "job its own NAME, and use the same schedule on all hosts",
-      render::origin_text(start), printable(store::details_of(start).schedule),
-      occurrence.details.schedule);
+      render::origin_text(start), printable(start.details.schedule), occurrence.details.schedule);
   return skipped_text(occurrence, reason);
 }
 
@@ -131,8 +129,7 @@ std::string repeated_start_text(std::string_view id, const core::Start& start) {
       "manual, the crontab or timer has more times than --schedule, two jobs share "
       "this NAME, or two hosts have the name '{}'; if the extra starts are intended "
       "(polling), add --max-delay inf",
-      render::occurrence_name(id), local_time(store::start_time(start)),
-      printable(os::host_name()));
+      render::occurrence_name(id), local_time(start.began()), printable(os::host_name()));
 }
 
 std::string server_clock_text(Seconds offset) {

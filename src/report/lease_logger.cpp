@@ -12,7 +12,6 @@
 #include "render/holder_text.h"
 #include "render/occurrence_text.h"
 #include "report/command_text.h"
-#include "store/token.h"
 
 namespace redlock::report {
 namespace {
@@ -38,16 +37,17 @@ std::string lost_key_text(core::Loss why, const LockKey& key) {
 }
 
 /// Who has used --break, if a server has replied that this has taken the key of `lease`.
-std::optional<store::Holder> broken_by(const core::Lease& lease) {
+std::optional<core::Origin> broken_by(const core::Lease& lease) {
   for (std::size_t i = 0; i < lease.config().servers; ++i) {
     const core::ServerReport& report = lease.report(ServerIndex(i));
-    const std::optional<store::Break> broken = store::parse_break(report.holder.token);
-    if (broken && core::lacks_our_key(report.reply_code)) return broken->origin;
+    const core::LockValue& value = report.holder.value;
+    if (value.kind == core::LockValue::Kind::broken && core::lacks_our_key(report.reply_code))
+      return value.origin;
   }
   return std::nullopt;
 }
 
-std::string broken_lock_text(const store::Holder& by) {
+std::string broken_lock_text(const core::Origin& by) {
   return "the lock was " + render::break_text(by.user + "@" + by.host);
 }
 
@@ -125,7 +125,7 @@ void LeaseLogger::on(const core::Released& released, TimePoint now) {
   if (released.free && granted_at_) log_server_warnings(now, true);
 
   if (released.loss) {
-    const std::optional<store::Holder> by = broken_by(run_.lease());
+    const std::optional<core::Origin> by = broken_by(run_.lease());
     log_.error(fmt::format("the lock was lost before COMMAND ended: {}{}",
                            by ? broken_lock_text(*by) : lost_key_text(*released.loss, key_),
                            retention_ > Duration() ? "; the lock is not retained" : ""));
@@ -193,7 +193,7 @@ bool LeaseLogger::holds_lease() const {
 }
 
 std::string LeaseLogger::loss_text(core::Loss why, const std::string& reasons) const {
-  const std::optional<store::Holder> by = broken_by(run_.lease());
+  const std::optional<core::Origin> by = broken_by(run_.lease());
   if (by && why == core::Loss::foreign) return broken_lock_text(*by);
 
   if (why != core::Loss::expired)

@@ -11,7 +11,6 @@
 #include "os/clock.h"
 #include "render/format.h"
 #include "render/occurrence_text.h"
-#include "store/token.h"
 
 namespace redlock::report {
 namespace {
@@ -38,7 +37,7 @@ std::string command_json(const core::CommandStatus& status, Duration ran) {
 }
 
 std::string past_run_json(const core::PastRun& run) {
-  const store::Holder origin = store::parse_origin(run.origin).value_or(store::Holder());
+  const core::Origin& origin = run.origin;
   return JsonObject()
       .text("host", origin.host)
       .number("pid", origin.pid)

@@ -16,6 +16,7 @@
 #include "run/exec_prediction.h"
 #include "run/first_failure.h"
 #include "run/service_manager.h"
+#include "store/token.h"
 
 namespace redlock::run {
 namespace {
@@ -46,7 +47,7 @@ bool is_nested(const config::Config& config, const ProcessContext& context) {
 
   const auto find_lease = [&leases](const job::Job& job, client::BatchClient&) {
     const auto is_held = [&job](const auto& lease) {
-      return job.lock().is_running(lease.token.get());
+      return job.lock().may_be_running(store::parse_token(lease.token.get()).run);
     };
     return std::ranges::any_of(leases, is_held);
   };

@@ -13,7 +13,6 @@
 
 #include "base/printable.h"
 #include "base/text.h"
-#include "store/token.h"
 
 namespace redlock::run {
 namespace {
@@ -157,8 +156,9 @@ void ServiceManager::tick(TimePoint now) {
       fields = fmt::format("STATUS=waiting for the lock {}", name_);
       const std::optional<core::ServerReport>& held = run_.lease().last_held();
       if (held && held->may_be_held(now)) {
-        const auto holder = store::parse_holder(held->holder.token);
-        if (holder) fields += fmt::format(", held by {} (pid {})", holder->host, holder->pid);
+        const core::LockValue& value = held->holder.value;
+        if (value.is_written_by_run())
+          fields += fmt::format(", held by {} (pid {})", value.origin.host, value.origin.pid);
         if (held->holder.is_pause) fields += ", which is paused";
       }
       fields += '\n';

@@ -1,8 +1,7 @@
 #include "store/forget.h"
 
-#include "store/occurrences.h"
+#include "store/formats.h"
 #include "store/scripts.h"
-#include "store/token.h"
 
 namespace redlock::store {
 

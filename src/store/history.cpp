@@ -11,11 +11,13 @@
 #include "base/text.h"
 #include "base/wall_time.h"
 #include "os/clock.h"
+#include "store/formats.h"
 #include "store/scripts.h"
-#include "store/start_details.h"
 
 namespace redlock::store {
 namespace {
+
+constexpr std::size_t kIdDigits = 8;
 
 /// Precedes the forwarded signal of a success, as in `success:signal=15`.
 constexpr std::string_view kSignalMark = "signal=";
@@ -71,7 +73,7 @@ std::optional<HistoryEntry> parse_run(std::string_view line, Duration clock) {
   if (result.starts_with(kSignalMark))
     run.forwarded_signal = parse_integer<int>(result.substr(kSignalMark.size())).value_or(0);
 
-  std::optional<Holder> origin = parse_origin(line);
+  std::optional<core::Origin> origin = parse_origin(line);
   if (!origin) return std::nullopt;
   run.origin = std::move(*origin);
 
@@ -105,6 +107,10 @@ std::vector<redis::Command> for_each_history(const char* script, const LockKey& 
 
 }  // namespace
 
+std::string history_id(std::string_view run) {
+  return std::string(run.substr(0, kIdDigits));
+}
+
 std::string HistoryEntry::state_name() const {
   if (state == RunState::other) return other_name;
   return std::string(kStateNames.at(static_cast<std::size_t>(state)));
@@ -121,9 +127,9 @@ void History::merge(const History& other) {
 }
 
 HistoryEntry entry_of(const core::Start& start) {
-  const StartDetails details = details_of(start);
-  HistoryEntry run{.id = start.run.substr(0, kIdDigits),
-                   .origin = parse_holder(without_note(start.token)).value_or(Holder()),
+  const core::StartDetails& details = start.details;
+  HistoryEntry run{.id = history_id(start.run),
+                   .origin = start.origin.value_or(core::Origin()),
                    .value = start.value,
                    .forwarded_signal = details.forwarded_signal};
   if (details.took_ms) run.took = Duration::milliseconds(*details.took_ms);
@@ -139,10 +145,11 @@ std::string format_run_end(const core::RunEnd& end) {
   return end.lost_lock ? text + "!" : text;
 }
 
-std::vector<redis::Command> record_break_commands(const LockKey& key, const std::string& token,
+std::vector<redis::Command> record_break_commands(const LockKey& key,
+                                                  const core::LockValue& running,
                                                   const std::string& by) {
   const std::string note = fmt::format(" [{}: {}]", kBreakMark, printable(by, kMaxBrokenByBytes));
-  return for_each_history(scripts::kRecordBreak, key, {token, "broken", note});
+  return for_each_history(scripts::kRecordBreak, key, {running.token, "broken", note});
 }
 
 std::vector<redis::Command> record_unknown_commands(const LockKey& key, const std::string& run) {
@@ -157,7 +164,7 @@ std::optional<core::PastRun> parse_previous_run(std::string_view text) {
   return core::PastRun{.id = run->id,
                        .age = run->start_age(),
                        .unfinished = run->state == RunState::running,
-                       .origin = format_origin(run->origin),
+                       .origin = run->origin,
                        .has_survivors = run->state == RunState::survivors};
 }
 

@@ -4,22 +4,24 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/strong.h"
 #include "base/time.h"
-#include "core/requests.h"
+#include "core/lock_value.h"
+#include "core/occurrence.h"
+#include "core/origin.h"
 #include "redis/reply.h"
 #include "store/keys.h"
-#include "store/token.h"
 
 namespace redlock::store {
 
 /// How long a history is kept after its last update. Must equal HISTORY_TTL_MS in the script.
 inline constexpr Duration kHistoryTtl = Duration::milliseconds(7'776'000'000);
 
-/// The length of HistoryEntry::id.
-inline constexpr std::size_t kIdDigits = 8;
+/// The HistoryEntry::id of `run`, which is a run ID or such an ID already.
+std::string history_id(std::string_view run);
 
 /// The most entries that a history keeps. Must equal MAX_ENTRIES in the script.
 inline constexpr std::size_t kMaxHistoryEntries = 20;
@@ -41,11 +43,11 @@ enum class RunState {
 };
 
 struct HistoryEntry {
-  /// The first kIdDigits digits of the run ID.
+  /// The history_id() of the run.
   std::string id = {};
   /// The run's slot, counted from 1; 0 for a lock without slots.
   std::uint32_t slot = 0;
-  Holder origin = {};
+  core::Origin origin = {};
   /// Time since the run ended or, if no end is recorded, since it started.
   Duration age = {};
   /// How long the run took; nullopt if no end is recorded.
@@ -89,19 +91,13 @@ struct History {
 /// `running` if no end is recorded.
 HistoryEntry entry_of(const core::Start& start);
 
-/// The "DURATION OUTCOME" fields of a history entry.
-std::string format_run_end(const core::RunEnd& end);
-
-/// The commands, one for each history key, that mark the run of `token` as `broken`, unless it has
-/// recorded its end. parse_holder() must accept `token`. `by` is USER@HOST, and need not be
-/// sanitized.
-std::vector<redis::Command> record_break_commands(const LockKey& key, const std::string& token,
+/// The commands, one for each history key, that mark the run of `running` as `broken`, unless it
+/// has recorded its end. `by` is USER@HOST, and need not be sanitized.
+std::vector<redis::Command> record_break_commands(const LockKey& key,
+                                                  const core::LockValue& running,
                                                   const std::string& by);
 /// Likewise, marks the run with the ID `run` as `unknown`, so that it is reported only once.
 std::vector<redis::Command> record_unknown_commands(const LockKey& key, const std::string& run);
-
-/// Parses a result of previous_run() in lua/lib/acquire.lua; nullopt if it is empty or malformed.
-std::optional<core::PastRun> parse_previous_run(std::string_view text);
 
 /// The command that reads the history of the lock `key`, which has no slot suffix.
 redis::Command history_command(const LockKey& key, HistoryKey which);

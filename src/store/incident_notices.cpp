@@ -4,13 +4,15 @@
 
 #include <algorithm>
 #include <iterator>
+#include <utility>
 
 #include "base/percent_encoding.h"
 #include "base/text.h"
 #include "base/wall_time.h"
+#include "store/formats.h"
 #include "store/keys.h"
-#include "store/occurrences.h"
 #include "store/scripts.h"
+#include "store/token.h"
 
 namespace redlock::store {
 namespace {
@@ -30,7 +32,22 @@ std::string take_decoded(std::string_view& text) {
   return field == kNone ? "" : percent_decode(field).value_or("");
 }
 
+/// Whether the field DETAIL is a token.
+bool has_holder(const Notice& notice) {
+  return notice.kind == Notice::Kind::held || notice.kind == Notice::Kind::wrong_clock;
+}
+
+std::string format_detail(const Notice& notice) {
+  if (!has_holder(notice)) return notice.detail;
+  // Another program's value may be long or a secret.
+  return notice.holder.has_acquired() ? without_note(notice.holder.token) : "";
+}
+
 }  // namespace
+
+core::LockValue lock_value_of(const core::Start& start) {
+  return parse_token(without_note(start.token));
+}
 
 const char* name_of(Notice::Kind kind) {
   return kKindNames[static_cast<std::size_t>(kind)];
@@ -38,8 +55,9 @@ const char* name_of(Notice::Kind kind) {
 
 redis::Command notice_command(const NoticeRequest& request) {
   const Notice& notice = request.notice;
-  const std::string details = fmt::format("{} {} {}", name_of(notice.kind),
-                                          encode_field(notice.host), encode_field(notice.detail));
+  const std::string details =
+      fmt::format("{} {} {}", name_of(notice.kind), encode_field(notice.host),
+                  encode_field(format_detail(notice)));
   return scripts::call(
       scripts::kAddNotice, {occurrence_key(request.key)},
       {encode_field(request.candidate.run), std::to_string(to_unix(request.candidate.quiet_until)),
@@ -72,6 +90,7 @@ std::vector<Notice> parse_notices(std::string_view text) {
     if (name != std::end(kKindNames)) notice.kind = static_cast<Notice::Kind>(name - kKindNames);
     notice.host = take_decoded(fields);
     notice.detail = take_decoded(fields);
+    if (has_holder(notice)) notice.holder = parse_token(std::exchange(notice.detail, ""));
     notices.push_back(std::move(notice));
   }
   return notices;

@@ -4,24 +4,22 @@
 
 #include <optional>
 #include <string>
-#include <string_view>
-#include <vector>
 
 #include "base/strong.h"
 #include "base/wall_time.h"
+#include "core/lock_value.h"
+#include "core/occurrence.h"
 #include "redis/reply.h"
 
 namespace redlock::store {
-
-inline constexpr std::string_view kNoticesId = "%00notices";
 
 /// A stored incident. None of its texts is sanitized.
 struct Notice {
   /// Why an occurrence was dropped. It is stored by name; an unknown name is read as `other`.
   enum class Kind {
-    held,            ///< the lock was held for something else; `detail` is the holder's token
+    held,            ///< the lock was held for something else, by `holder`
     other_schedule,  ///< the ID was used under the schedule in `detail`
-    wrong_clock,     ///< the ID was done before its time, by the run with the token in `detail`
+    wrong_clock,     ///< the ID was done before its time, by the run `holder`
     dialect,         ///< the scheduler interprets the schedule in `detail` differently
     late,            ///< the duration in `detail` (--max-delay) had passed
     repeated_start,  ///< the host had already started the ID; `detail` is the schedule
@@ -38,7 +36,12 @@ struct Notice {
   /// The host that has observed the incident, and when.
   std::string host = {};
   WallTime time = {};
+  /// Stored without its user and note, and only if its run has acquired the lock.
+  core::LockValue holder = {};
 };
+
+/// The Notice::holder for the run of `start`.
+core::LockValue lock_value_of(const core::Start& start);
 
 const char* name_of(Notice::Kind kind);
 
@@ -75,8 +78,5 @@ struct NoticeRequest {
 redis::Command notice_command(const NoticeRequest& request);
 /// Returns the reporter from the reply to notice_command(); nullopt after an error.
 std::optional<Reporter> parse_reporter(const redis::Reply& reply);
-
-/// Parses the notices of a record, with a tab before each. Malformed ones are skipped.
-std::vector<Notice> parse_notices(std::string_view text);
 
 }  // namespace redlock::store

@@ -9,11 +9,10 @@
 #include "base/percent_encoding.h"
 #include "base/printable.h"
 #include "base/text.h"
-#include "store/history.h"
+#include "store/formats.h"
 #include "store/lock_status.h"
-#include "store/occurrences.h"
-#include "store/pause.h"
 #include "store/script_code.h"
+#include "store/token.h"
 
 namespace redlock::store {
 namespace {
@@ -68,34 +67,28 @@ bool has_types(const Reply& reply, const std::vector<Reply::Kind>& types) {
 }
 
 /// Describes the holder of a key with this value, except for the time until it expires.
-core::KeyHolder holder_of(const Reply& value) {
+core::KeyHolder holder_of(const Reply& text) {
+  using Kind = core::LockValue::Kind;
   core::KeyHolder holder;
-  holder.token = value.text.substr(0, kMaxTokenBytes);
+  holder.value = parse_token(std::string_view(text.text).substr(0, kMaxTokenBytes));
+  const core::LockValue& value = holder.value;
 
-  if (parse_pause(holder.token)) {
-    holder.is_pause = true;
-    holder.notifies_next = true;
-    // All pauses get one ID, so that servers with different pauses agree that the job is paused.
-    holder.id = "pause";
-    return holder;
-  }
+  holder.notifies_next = value.kind != Kind::foreign;
+  holder.is_running = value.may_be_running();
+  holder.is_retained = value.kind == Kind::retained;
+  holder.is_pause = value.kind == Kind::pause;
+  holder.is_broken = value.kind == Kind::broken;
 
-  if (const std::optional<Break> broken = parse_break(holder.token)) {
-    holder.is_broken = true;
-    holder.is_running = true;
-    holder.notifies_next = true;
-    holder.id = broken->run;
-    return holder;
-  }
-
-  // Give the holder an ID that is the same on all servers: for a run its run ID, because the
-  // attempt in its token may differ; for another client the key's whole value.
-  const std::optional<Holder> parsed = parse_holder(holder.token);
-  holder.is_running = parsed && !parsed->finished;
-  holder.is_retained = parsed && parsed->finished;
-  holder.notifies_next = parsed.has_value() || is_reservation(holder.token);
-  holder.id = holder.notifies_next ? holder.token.substr(0, holder.token.find('.')) : holder.token;
+  // The ID must be the same on all servers. The attempt in a run's token may differ, and servers
+  // with different pauses agree that the job is paused.
+  holder.id = value.kind == Kind::foreign ? value.token : value.run;
+  if (holder.is_pause) holder.id = "pause";
   return holder;
+}
+
+/// Parses a result of record_start() in lua/lib/occurrence.lua.
+std::optional<core::StoredOccurrence> parse_evicted(std::string_view line) {
+  return parse_occurrence(take_field(line, "\n"));
 }
 
 /// Builds the outcome for a key that another client holds. `reply_code` is held or foreign.
@@ -158,7 +151,7 @@ ParsedReply parse_held(const Reply& reply) {
     outcome.holder.slots.push_back(slot.holder.id.empty() ? "?" : slot.holder.id);
     if (slot.holder.remaining >= outcome.holder.remaining) continue;
     outcome.holder.remaining = slot.holder.remaining;
-    outcome.holder.token = slot.holder.token;
+    outcome.holder.value = slot.holder.value;
     outcome.holder.notifies_next = slot.holder.notifies_next;
   }
   return {std::move(outcome)};
@@ -201,7 +194,7 @@ ParsedReply parse_renew(ScriptCode code, const Reply& reply) {
   const bool has_start = has_types(reply, {kInteger, kInteger, kText});
   if (code == ScriptCode::ok && (has_start || has_types(reply, {kInteger, kInteger}))) {
     Outcome outcome = make_outcome(ReplyCode::granted);
-    if (has_start) outcome.diagnostics.evicted = reply.elements[2].text;
+    if (has_start) outcome.diagnostics.evicted = parse_evicted(reply.elements[2].text);
     outcome.raised = reply.elements[1].integer == 1;
     return {std::move(outcome)};
   }
@@ -297,7 +290,7 @@ ParsedReply parse_once_reply(Reply reply) {
   parsed.outcome.previous_run = parse_previous_run(appended.elements[1].text);
   if (const auto seconds = parse_integer<std::uint32_t>(appended.elements[2].text))
     parsed.outcome.diagnostics.server_time = from_unix(*seconds);
-  parsed.outcome.diagnostics.evicted = appended.elements[3].text;
+  parsed.outcome.diagnostics.evicted = parse_evicted(appended.elements[3].text);
   parsed.outcome.diagnostics.previous_zone = percent_decode(appended.elements[4].text).value_or("");
   return parsed;
 }

@@ -1,5 +1,5 @@
 // Converts the reply to each request of a lease to an outcome, without I/O.
-// An outcome's `reason` is one printable line of bounded length; its `holder` is not sanitized.
+// An outcome's `reason` is one printable line of bounded length; its `holder.id` is not sanitized.
 #pragma once
 
 #include <cstdint>

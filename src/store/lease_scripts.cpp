@@ -5,7 +5,7 @@
 #include <algorithm>
 
 #include "base/assert.h"
-#include "store/history.h"
+#include "store/formats.h"
 #include "store/scripts.h"
 
 namespace redlock::store {
@@ -101,7 +101,7 @@ struct ScriptValues {
 
     core::Start stored = *request.start;
     if (stored.token.empty()) {
-      StartDetails details = lease.details;
+      core::StartDetails details = lease.details;
       if (request.end) {
         details.took_ms = request.end->took.ms();
         const core::Verdict& verdict = request.end->verdict;

@@ -10,8 +10,6 @@
 #include "core/requests.h"
 #include "redis/reply.h"
 #include "store/keys.h"
-#include "store/occurrences.h"
-#include "store/token.h"
 
 namespace redlock::store {
 
@@ -47,7 +45,7 @@ struct LeaseParameters {
   /// The ID of the run's occurrence; empty if it has none.
   std::string occurrence;
   /// The schedule data stored with each start. With a schedule, an acquire also reads TIME.
-  StartDetails details;
+  core::StartDetails details;
   /// Both KEY and {KEY} can exist under this prefix; see allows_twin_keys().
   bool may_have_twin = false;
 

@@ -1,6 +1,7 @@
 #include "store/lock_status.h"
 
 #include "base/text.h"
+#include "store/formats.h"
 #include "store/keys.h"
 #include "store/pause.h"
 #include "store/scripts.h"
@@ -13,12 +14,6 @@ using redis::Reply;
 Duration remaining_from(std::int64_t pttl) {
   if (pttl == redis::kPttlNoExpiry) return Duration::infinite();
   return Duration::milliseconds(pttl < 0 ? 0 : pttl);
-}
-
-bool LockStatus::is_running(std::string_view run) const {
-  if (!token.starts_with(run)) return false;
-  const std::optional<Holder> origin = parse_holder(token);
-  return origin && !origin->finished;
 }
 
 redis::Command status_command(const LockKey& key, const std::optional<LockKey>& base_key) {
@@ -38,11 +33,11 @@ std::optional<LockStatus> parse_lock_status(const Reply& reply) {
   const std::int64_t pttl = parts[0].integer;
   status.exists = pttl != redis::kPttlNoKey;
   status.remaining = remaining_from(pttl);
-  if (const std::optional<Holder> origin = parse_pause(parts[1].text)) {
-    status.pause = {*origin, status.remaining};
+  status.value = parse_token(parts[1].text);
+  if (status.value.kind == core::LockValue::Kind::pause) {
+    status.pause = {status.value.origin, status.remaining};
     status.exists = false;
   }
-  status.token = parts[1].text;
 
   const std::optional<std::uint64_t> counter = parse_integer<std::uint64_t>(parts[2].text);
   status.has_valid_counter = counter.has_value();
@@ -56,21 +51,26 @@ std::optional<LockStatus> parse_lock_status(const Reply& reply) {
   return status;
 }
 
-redis::Command replace_token_command(const LockKey& key, const std::string& token,
-                                     const Break& broken) {
-  return scripts::call(scripts::kReplaceToken, {key.get()}, {token, format_break(broken)});
+bool is_comparable(const core::LockValue& value) {
+  return !value.token.empty() && value.token.size() < kMaxTokenBytes;
+}
+
+redis::Command replace_token_command(const LockKey& key, const core::LockValue& value,
+                                     const core::Origin& by) {
+  return scripts::call(scripts::kReplaceToken, {key.get()},
+                       {value.token, format_break(value.run, by)});
 }
 
 redis::Command delete_and_notify_command(const LockKey& key, const LockKey& base_key,
-                                         const std::string& token,
+                                         const core::LockValue& value,
                                          std::optional<std::size_t> slot) {
   // An empty RESULT skips the history, because the holder records its own end.
   return scripts::call(scripts::kReleaseAndNotify, {key.get(), key.get(), waiters_key(base_key)},
-                       {token, "", "", slot ? ":" + std::to_string(*slot) : ""});
+                       {value.token, "", "", slot ? ":" + std::to_string(*slot) : ""});
 }
 
-redis::Command delete_command(const LockKey& key, const std::string& token) {
-  return scripts::call(scripts::kRelease, {key.get(), key.get()}, {token, "", ""});
+redis::Command delete_command(const LockKey& key, const core::LockValue& value) {
+  return scripts::call(scripts::kRelease, {key.get(), key.get()}, {value.token, "", ""});
 }
 
 }  // namespace redlock::store

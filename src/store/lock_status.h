@@ -5,10 +5,10 @@
 #include <cstdint>
 #include <optional>
 #include <string>
-#include <string_view>
 
 #include "base/strong.h"
 #include "base/time.h"
+#include "core/lock_value.h"
 #include "redis/reply.h"
 #include "store/pause.h"
 
@@ -26,8 +26,7 @@ struct LockStatus {
   bool exists = false;
   /// The time until the key expires; infinite if it never does.
   Duration remaining;
-  /// The key's value, possibly truncated; empty if the key is not a string.
-  std::string token;
+  core::LockValue value;
   /// The last fencing token issued; 0 if there is none.
   std::uint64_t fence = 0;
   /// Whether the fencing counter is missing or a number. If false, `fence` is unknown.
@@ -39,9 +38,6 @@ struct LockStatus {
   /// The server's error for reading the wait queue, not sanitized; empty if there was none.
   std::string queue_error;
   std::optional<Pause> pause;
-
-  /// Whether the holder is `run`, a run ID or its prefix, and its COMMAND has not ended.
-  bool is_running(std::string_view run) const;
 };
 
 /// The command that reads a LockStatus. `base_key` is `key` without its slot suffix and identifies
@@ -52,16 +48,20 @@ redis::Command single_key_status_command(const std::string& key);
 /// Parses the reply to status_command(); nullopt for an error or an unexpected reply.
 std::optional<LockStatus> parse_lock_status(const redis::Reply& reply);
 
-/// The command that replaces `token` in `key` with `broken`, without changing when the key
-/// expires. Its reply is like that of delete_and_notify_command().
-redis::Command replace_token_command(const LockKey& key, const std::string& token,
-                                     const Break& broken);
-/// The command that deletes `key` if its value is still `token`, and notifies the next waiter.
-/// `slot` is the index of `key` if the lock has several slots. The ScriptCode of the reply is
-/// `ok` if the key was deleted and `not_found` if it did not exist. Any other means a new holder.
+/// Whether the commands below can recognize `value`: it is a string, and was not truncated.
+bool is_comparable(const core::LockValue& value);
+
+/// The command with which the --break of `by` replaces `value` in `key`, without changing when the
+/// key expires. It requires `value.may_be_running()`. The reply is like that of the next command.
+redis::Command replace_token_command(const LockKey& key, const core::LockValue& value,
+                                     const core::Origin& by);
+/// The command that deletes `key` if it still has `value`, and notifies the next waiter. `slot` is
+/// the index of `key` if the lock has several slots. The ScriptCode of the reply is `ok` if the key
+/// was deleted and `not_found` if it did not exist. Any other means a new holder.
 redis::Command delete_and_notify_command(const LockKey& key, const LockKey& base_key,
-                                         const std::string& token, std::optional<std::size_t> slot);
-/// The command that deletes `key` if its value is still `token`. It notifies no waiter.
-redis::Command delete_command(const LockKey& key, const std::string& token);
+                                         const core::LockValue& value,
+                                         std::optional<std::size_t> slot);
+/// The command that deletes `key` if it still has `value`. It notifies no waiter.
+redis::Command delete_command(const LockKey& key, const core::LockValue& value);
 
 }  // namespace redlock::store

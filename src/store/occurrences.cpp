@@ -2,44 +2,19 @@
 
 #include <fmt/format.h>
 
-#include <algorithm>
 #include <utility>
 
 #include "base/percent_encoding.h"
 #include "base/printable.h"
 #include "base/text.h"
 #include "redis/errors.h"
+#include "store/formats.h"
 #include "store/scripts.h"
 
 namespace redlock::store {
 namespace {
 
 constexpr std::string_view kRecordHeader = "occurrences\n";
-
-constexpr std::pair<core::Start::State, std::string_view> kStartStates[] = {
-    {core::Start::State::running, "running"},
-    {core::Start::State::cancelled, "cancelled"},
-    {core::Start::State::succeeded, "success"},
-};
-
-std::optional<core::Start> parse_start(std::string_view text) {
-  std::string_view state = take_field(text, " ");
-  if (state.empty() || !text.contains('@')) return std::nullopt;
-
-  core::Start start{.state = core::Start::State::failed, .token = std::string(text)};
-  for (const auto& [value, name] : kStartStates) {
-    if (state == name) start.state = value;
-  }
-  start.result = printable(take_field(state, ":"));
-  start.value = parse_integer<int>(state).value_or(0);
-
-  start.run = take_field(text, ".");
-  const auto attempt = parse_integer<std::uint32_t>(take_field(text, "@"));
-  const bool is_hex = start.run.find_first_not_of("0123456789abcdefABCDEF") == std::string::npos;
-  if (!attempt || start.run.empty() || !is_hex) return std::nullopt;
-  start.attempt = core::Attempt(*attempt);
-  return start;
-}
 
 OccurrenceRecord invalid_record(std::string_view key) {
   return {.error = redis::invalid_key(invalid_record_text(key)), .is_invalid = true};
@@ -51,32 +26,7 @@ std::string encode_occurrence(std::string_view id) {
   return percent_encode(id, "");
 }
 
-std::string format_start(const core::Start& start) {
-  std::string text = start.result;
-  if (start.value != 0) text += fmt::format(":{}", start.value);
-  for (const auto& [value, name] : kStartStates) {
-    if (start.state == value) text = name;
-  }
-
-  text += " " + start.token;
-  std::ranges::replace_if(text, is_ascii_control, '?');
-  return text;
-}
-
-std::optional<core::Starts> parse_starts(std::string_view text) {
-  if (text.ends_with('\t') || !take_field(text, "\t").empty()) return std::nullopt;
-
-  core::Starts starts;
-  while (!text.empty()) {
-    std::optional<core::Start> start = parse_start(take_field(text, "\t"));
-    if (!start) return std::nullopt;
-    // Skips `cancelled 0.0@...`, which extends the format and is not the start of a run.
-    if (start->run != "0") starts.push_back(std::move(*start));
-  }
-  return starts;
-}
-
-std::optional<StoredOccurrence> parse_occurrence(std::string_view line) {
+std::optional<core::StoredOccurrence> parse_occurrence(std::string_view line) {
   const std::string_view encoded = line.substr(0, line.find('\t'));
   std::string id = percent_decode(encoded).value_or("");
   std::optional<core::Starts> starts = parse_starts(line.substr(encoded.size()));
@@ -84,7 +34,7 @@ std::optional<StoredOccurrence> parse_occurrence(std::string_view line) {
   // Rejects an ID that is not encoded exactly as a run encodes it, because no run would find it.
   if (!starts || starts->empty() || id.empty() || encode_occurrence(id) != encoded)
     return std::nullopt;
-  return StoredOccurrence{std::move(id), std::move(*starts)};
+  return core::StoredOccurrence{std::move(id), std::move(*starts)};
 }
 
 std::string invalid_record_text(std::string_view key) {
@@ -93,7 +43,7 @@ std::string invalid_record_text(std::string_view key) {
 }
 
 std::string OccurrenceRecord::id_of_run(std::string_view run) const {
-  for (const StoredOccurrence& occurrence : occurrences) {
+  for (const core::StoredOccurrence& occurrence : occurrences) {
     for (const core::Start& start : occurrence.starts) {
       if (start.run == run) return occurrence.id;
     }
@@ -124,7 +74,7 @@ OccurrenceRecord parse_record(const redis::Reply& reply, std::string_view key,
       record.notices = parse_notices(line.substr(encoded.size()));
     } else if (encoded == kMarksId) {
       record.marks = parse_marks(line.substr(encoded.size()));
-    } else if (std::optional<StoredOccurrence> occurrence = parse_occurrence(line)) {
+    } else if (std::optional<core::StoredOccurrence> occurrence = parse_occurrence(line)) {
       record.occurrences.push_back(std::move(*occurrence));
     } else if (id.empty() || encode_occurrence(id) == encoded) {
       return invalid_record(key);

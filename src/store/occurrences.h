@@ -1,4 +1,4 @@
-// Parses and formats the occurrence record; see "Occurrence record" in store/README.md.
+// Reads the occurrence record; see "Occurrence record" in store/README.md.
 #pragma once
 
 #include <optional>
@@ -6,7 +6,7 @@
 #include <string_view>
 #include <vector>
 
-#include "core/requests.h"
+#include "core/occurrence.h"
 #include "redis/errors.h"
 #include "redis/reply.h"
 #include "store/incident_notices.h"
@@ -14,30 +14,12 @@
 
 namespace redlock::store {
 
-/// The stored form of an occurrence ID, which may contain any bytes.
-std::string encode_occurrence(std::string_view id);
-
-/// The stored form of `start`, whose `token` must be set.
-std::string format_start(const core::Start& start);
-
-/// Parses the starts of one occurrence, with a tab before each; nullopt if one is malformed.
-std::optional<core::Starts> parse_starts(std::string_view text);
-
 std::string invalid_record_text(std::string_view key);
-
-struct StoredOccurrence {
-  /// The occurrence's ID, decoded and not sanitized; never empty.
-  std::string id;
-  core::Starts starts;
-};
-
-/// Parses one line of a record; nullopt if it is malformed or has no starts.
-std::optional<StoredOccurrence> parse_occurrence(std::string_view line);
 
 /// The occurrence record of a lock on one server.
 struct OccurrenceRecord {
   /// The most recently updated occurrence is first. Empty if the key is missing, or after an error.
-  std::vector<StoredOccurrence> occurrences = {};
+  std::vector<core::StoredOccurrence> occurrences = {};
   /// The stored incidents, the latest first.
   std::vector<Notice> notices = {};
   Marks marks = {};

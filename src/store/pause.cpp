@@ -5,24 +5,22 @@
 #include "base/percent_encoding.h"
 #include "base/printable.h"
 #include "base/wall_time.h"
+#include "store/formats.h"
 #include "store/keys.h"
 #include "store/lock_status.h"
 #include "store/scripts.h"
+#include "store/token.h"
 
 namespace redlock::store {
 namespace {
-
-/// The start of a stored pause. Must match the pattern in lua/lib/pause.lua.
-constexpr std::string_view kPausePrefix = "paused by ";
 
 redis::Command set_pause_command(const std::string& key, const char* action, const GlobPause& pause,
                                  WallTimeMs now) {
   const std::int64_t ttl =
       pause.remaining.is_infinite() ? redis::kPttlNoExpiry : pause.remaining.ms();
-  return scripts::call(
-      scripts::kSetPause, {key},
-      {std::to_string(to_unix_ms(now)), action, percent_encode(pause.glob, " "),
-       std::string(kPausePrefix) + format_origin(pause.origin), std::to_string(ttl)});
+  return scripts::call(scripts::kSetPause, {key},
+                       {std::to_string(to_unix_ms(now)), action, percent_encode(pause.glob, " "),
+                        format_pause(pause.origin), std::to_string(ttl)});
 }
 
 /// Parses the result of describe_pauses() in lua/lib/pause_list.lua.
@@ -32,8 +30,10 @@ std::vector<GlobPause> parse_pause_list(const redis::Reply& list) {
     const std::vector<redis::Reply>& parts = pause.elements;
     if (parts.size() != 3) continue;
 
-    // Use the host "unknown" if the script has accepted a pause that parse_pause() rejects.
-    const Holder origin = parse_pause(parts[2].text).value_or(Holder{.host = "unknown"});
+    // Use the host "unknown" if the script has accepted a pause that parse_token() rejects.
+    const core::LockValue value = parse_token(parts[2].text);
+    const bool is_valid = value.kind == core::LockValue::Kind::pause;
+    const core::Origin origin = is_valid ? value.origin : core::Origin{.host = "unknown"};
     pauses.push_back({{origin, remaining_from(parts[0].integer)},
                       percent_decode(parts[1].text).value_or(parts[1].text)});
   }
@@ -41,11 +41,6 @@ std::vector<GlobPause> parse_pause_list(const redis::Reply& list) {
 }
 
 }  // namespace
-
-std::optional<Holder> parse_pause(std::string_view value) {
-  if (!value.starts_with(kPausePrefix)) return std::nullopt;
-  return parse_origin(value.substr(kPausePrefix.size()));
-}
 
 redis::Command pause_command(const std::string& key, const GlobPause& pause, WallTimeMs now) {
   return set_pause_command(key, "add", pause, now);

@@ -6,22 +6,20 @@
 #include <string_view>
 #include <vector>
 
+#include "base/strong.h"
 #include "base/time.h"
 #include "base/wall_time.h"
+#include "core/origin.h"
 #include "redis/reply.h"
 #include "store/script_code.h"
-#include "store/token.h"
 
 namespace redlock::store {
 
 struct Pause {
-  Holder origin;
+  core::Origin origin;
   /// The time until the pause ends; infinite if only --resume ends it.
   Duration remaining;
 };
-
-/// Who has paused the job; nullopt if `value` is not a pause.
-std::optional<Holder> parse_pause(std::string_view value);
 
 struct GlobPause : Pause {
   /// The glob that has set the pause, not sanitized; empty for a pause by name.

@@ -1,28 +1,36 @@
+// Formats and parses the value of a lock key.
 #include "store/token.h"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <cstddef>
+#include <utility>
 
 #include "base/printable.h"
 #include "base/text.h"
 #include "base/wall_time.h"
+#include "store/formats.h"
 
 namespace redlock::store {
 namespace {
+
+using Kind = core::LockValue::Kind;
 
 constexpr std::size_t kRunIdDigits = 32;
 constexpr std::string_view kNoteOpen = " [";
 /// It precedes the run ID, because the scripts let a run overwrite any value that starts with that.
 constexpr std::string_view kBreakPrefix = "break ";
-/// With these limits a token stays below the 512 bytes at which the scripts truncate it.
+/// Must match the pattern in lua/lib/pause.lua.
+constexpr std::string_view kPausePrefix = "paused by ";
+/// With these limits a token stays below kMaxTokenBytes.
 constexpr std::size_t kMaxHostBytes = 120;
 constexpr std::size_t kMaxUserBytes = 64;
 constexpr std::size_t kMaxNoteBytes = 256;
 
-bool is_hex_digit(char c) {
-  return is_digit(c) || (c >= 'a' && c <= 'f');
+bool is_run_id(std::string_view text) {
+  const auto is_hex_digit = [](char c) { return is_digit(c) || (c >= 'a' && c <= 'f'); };
+  return text.size() == kRunIdDigits && std::ranges::all_of(text, is_hex_digit);
 }
 
 /// Removes the trailing ":NUMBER" from `text` and returns the number.
@@ -47,23 +55,58 @@ std::string escaped_field(std::string_view text, std::string_view reserved, std:
   return printable(escaped, limit);
 }
 
+/// Returns a `foreign` value if `origin` is malformed.
+core::LockValue with_origin(Kind kind, std::string_view run, std::string_view origin) {
+  std::optional<core::Origin> parsed = parse_origin(origin);
+  if (!parsed) return {};
+  return {.kind = kind, .run = std::string(run), .origin = std::move(*parsed)};
+}
+
+/// Sets all members except `token`.
+core::LockValue parse_fields(std::string_view text) {
+  if (text.starts_with(kPausePrefix))
+    return with_origin(Kind::pause, "", text.substr(kPausePrefix.size()));
+
+  if (text.starts_with(kBreakPrefix)) {
+    text.remove_prefix(kBreakPrefix.size());
+    const std::string_view run = take_field(text, "@");
+    return is_run_id(run) ? with_origin(Kind::broken, run, text) : core::LockValue();
+  }
+
+  const std::string_view run = take_field(text, ".");
+  if (!is_run_id(run)) return {};
+  if (text == "0") return {.kind = Kind::reservation, .run = std::string(run)};
+
+  const std::string_view attempt = take_field(text, "@");
+  if (attempt.empty() || !std::ranges::all_of(attempt, is_digit)) return {};
+  if (!text.ends_with('+')) return with_origin(Kind::running, run, text);
+  return with_origin(Kind::retained, run, text.substr(0, text.size() - 1));
+}
+
 }  // namespace
 
-std::string stored_host(std::string_view host) {
-  return escaped_field(host, "[", kMaxHostBytes);
+Token make_token(std::string_view run_id, core::Attempt attempt, const core::Origin& origin) {
+  return Token(fmt::format("{}.{}@{}", run_id, attempt.get(), format_origin(origin)));
 }
 
-std::string format_origin(const Holder& holder) {
-  std::string text = stored_host(holder.host);
-  if (!holder.user.empty()) {
-    text += fmt::format("{}{}: {}]", kNoteOpen, escaped_field(holder.user, ":", kMaxUserBytes),
-                        printable(holder.note, kMaxNoteBytes));
+core::LockValue parse_token(std::string_view token) {
+  core::LockValue value = parse_fields(token);
+  value.token = token;
+  return value;
+}
+
+core::Origin as_stored(const core::Origin& origin) {
+  return parse_origin(format_origin(origin)).value();
+}
+
+std::string format_origin(const core::Origin& origin) {
+  // Escapes '[' in the host name, because it would start a note.
+  std::string text = escaped_field(origin.host, "[", kMaxHostBytes);
+  if (!origin.user.empty()) {
+    text += fmt::format("{}{}: {}]", kNoteOpen, escaped_field(origin.user, ":", kMaxUserBytes),
+                        printable(origin.note, kMaxNoteBytes));
   }
-  return fmt::format("{}:{}:{}", text, holder.pid, to_unix(holder.since));
-}
-
-Token make_token(std::string_view run_id, core::Attempt attempt, const Holder& holder) {
-  return Token(fmt::format("{}.{}@{}", run_id, attempt.get(), format_origin(holder)));
+  return fmt::format("{}:{}:{}", text, origin.pid, to_unix(origin.since));
 }
 
 std::string without_note(std::string token) {
@@ -73,7 +116,7 @@ std::string without_note(std::string token) {
   return token;
 }
 
-std::optional<Holder> parse_origin(std::string_view text) {
+std::optional<core::Origin> parse_origin(std::string_view text) {
   const auto since = take_last_number(text);
   if (!since) return std::nullopt;
   const auto pid = take_last_number(text);
@@ -82,58 +125,23 @@ std::optional<Holder> parse_origin(std::string_view text) {
   // A stored host name may be empty.
   if (text.empty()) text = "unknown";
   const std::size_t open = text.ends_with(']') ? text.find(kNoteOpen) : std::string_view::npos;
-  Holder holder{printable(text.substr(0, open), 255), *pid, from_unix(*since)};
-  if (open == std::string_view::npos) return holder;
+  core::Origin origin{printable(text.substr(0, open), 255), *pid, from_unix(*since)};
+  if (open == std::string_view::npos) return origin;
 
   text.remove_suffix(1);
   text.remove_prefix(open + kNoteOpen.size());
-  holder.user = printable(take_field(text, ":"), kMaxUserBytes);
+  origin.user = printable(take_field(text, ":"), kMaxUserBytes);
   take_field(text, " ");
-  holder.note = printable(text, kMaxNoteBytes);
-  return holder;
+  origin.note = printable(text, kMaxNoteBytes);
+  return origin;
 }
 
-std::optional<Holder> parse_holder(std::string_view token) {
-  const bool finished = token.ends_with('+');
-  if (finished) token.remove_suffix(1);
-
-  const std::size_t at = token.find('@');
-  if (at == std::string_view::npos || at < kRunIdDigits + 2) return std::nullopt;
-  const std::string_view attempt = token.substr(kRunIdDigits + 1, at - kRunIdDigits - 1);
-  const std::string_view run_id = token.substr(0, kRunIdDigits);
-  if (!std::ranges::all_of(run_id, is_hex_digit) || token[kRunIdDigits] != '.') return std::nullopt;
-  if (!std::ranges::all_of(attempt, is_digit)) return std::nullopt;
-
-  std::optional<Holder> holder = parse_origin(token.substr(at + 1));
-  if (holder) holder->finished = finished;
-  return holder;
+std::string format_break(std::string_view run, const core::Origin& by) {
+  return fmt::format("{}{}@{}", kBreakPrefix, run, format_origin(by));
 }
 
-std::string format_break(const Break& broken) {
-  return fmt::format("{}{}@{}", kBreakPrefix, broken.run, format_origin(broken.origin));
-}
-
-std::optional<Break> parse_break(std::string_view token) {
-  if (!token.starts_with(kBreakPrefix)) return std::nullopt;
-  token.remove_prefix(kBreakPrefix.size());
-
-  const std::string_view run = take_field(token, "@");
-  const std::optional<Holder> origin = parse_origin(token);
-  if (run.size() != kRunIdDigits || !std::ranges::all_of(run, is_hex_digit) || !origin)
-    return std::nullopt;
-  return Break{std::string(run), *origin};
-}
-
-std::optional<std::string> active_run(std::string_view token) {
-  if (const std::optional<Break> broken = parse_break(token)) return broken->run;
-  const std::optional<Holder> holder = parse_holder(token);
-  if (!holder || holder->finished) return std::nullopt;
-  return std::string(token.substr(0, kRunIdDigits));
-}
-
-bool is_reservation(std::string_view token) {
-  return token.size() == kRunIdDigits + 2 && token.ends_with(".0") &&
-         std::all_of(token.begin(), token.end() - 2, is_hex_digit);
+std::string format_pause(const core::Origin& by) {
+  return fmt::format("{}{}", kPausePrefix, format_origin(by));
 }
 
 }  // namespace redlock::store

@@ -50,7 +50,7 @@ JobCopy take_copy(std::string_view& text, const std::string& id) {
   const store::OccurrenceRecord record = store::parse_record(take_value(text), "key", id);
 
   JobCopy copy{.key = LockKey("lock:job"), .server = "server"};
-  if (status.token == "down") {
+  if (status.value.token == "down") {
     copy.lock_failure = redis::transient("timeout");
     return copy;
   }
@@ -60,9 +60,9 @@ JobCopy take_copy(std::string_view& text, const std::string& id) {
   if (!history) copy.detail_failure = redis::failed("invalid history");
   copy.record = record;
   copy.starts = job::recent_starts(record);
-  for (const store::StoredOccurrence& occurrence : record.occurrences) {
+  for (const core::StoredOccurrence& occurrence : record.occurrences) {
     for (const core::Start& start : occurrence.starts)
-      copy.occurrence_ids.emplace(start.run.substr(0, store::kIdDigits), occurrence.id);
+      copy.occurrence_ids.emplace(store::history_id(start.run), occurrence.id);
   }
   return copy;
 }
@@ -85,7 +85,7 @@ void check_lock(const Job& job, const JobCopies& copies) {
   const job::Lock& lock = job.lock();
   const auto is_free = [](const JobCopy& copy) { return !copy.locks.at(0).exists; };
   const auto has_holder = [&](const JobCopy& copy) {
-    return !is_free(copy) && copy.locks.at(0).token == lock.status.value().token;
+    return !is_free(copy) && copy.locks.at(0).value.token == lock.status.value().value.token;
   };
   RR_ASSERT((lock.state == job::Lock::State::free) == on_quorum(copies, is_free));
   RR_ASSERT((lock.state == job::Lock::State::held) == on_quorum(copies, has_holder));
@@ -97,7 +97,7 @@ void check_lock(const Job& job, const JobCopies& copies) {
 /// Whether a server has a start for the occurrence `id` that has succeeded.
 bool has_success(const JobCopies& copies, const std::string& id) {
   return std::ranges::any_of(copies, [&id](const JobCopy& copy) {
-    return std::ranges::any_of(copy.record.occurrences, [&id](const store::StoredOccurrence& each) {
+    return std::ranges::any_of(copy.record.occurrences, [&id](const core::StoredOccurrence& each) {
       return each.id == id && core::find_success(each.starts) != nullptr;
     });
   });
@@ -110,7 +110,7 @@ void check_runs(const Job& job, const JobCopies& copies) {
   for (const job::Run& run : job.history.runs) {
     RR_ASSERT(run.age >= Duration());
     const auto has_token = [&run](const JobCopy& copy) {
-      return !copy.lock_failure && copy.locks.at(0).is_running(run.id);
+      return !copy.lock_failure && copy.locks.at(0).value.may_be_running(run.id);
     };
     if (run.is_running() && !run.took) RR_ASSERT(std::ranges::any_of(copies, has_token));
     if (run.is_running() || run.state == store::RunState::unrecorded) continue;

@@ -5,12 +5,14 @@
 
 #include <optional>
 #include <tuple>
+#include <utility>
 #include <vector>
 
 #include "base/printable.h"
 #include "base/text.h"
 #include "base/wall_time.h"
 #include "fuzz/fuzz.h"
+#include "store/formats.h"
 #include "store/history.h"
 #include "store/occurrences.h"
 #include "store/pause.h"
@@ -33,51 +35,55 @@ std::size_t count_lines(std::string_view text) {
   return static_cast<std::size_t>(std::ranges::count(text, '\n'));
 }
 
-auto fields_of(const store::Holder& holder) {
-  return std::tie(holder.host, holder.pid, holder.since, holder.user, holder.note);
-}
-
 auto fields_of(const store::Notice& notice) {
   return std::tie(notice.kind, notice.cause, notice.subject, notice.detail, notice.host,
-                  notice.time);
+                  notice.time, notice.holder.token);
 }
 
-auto fields_of(const store::StartDetails& details) {
+auto fields_of(const core::StartDetails& details) {
   return std::tie(details.schedule, details.zone, details.due, details.next_due,
                   details.has_systemd_dst, details.clock_offset, details.took_ms,
                   details.forwarded_signal);
 }
 
-void check_holder(const store::Holder& holder) {
-  RR_ASSERT(is_printable(holder.host + holder.user + holder.note));
-  RR_ASSERT(holder.pid > 0 && holder.since >= kEpoch);
+void check_origin(const core::Origin& origin) {
+  RR_ASSERT(is_printable(origin.host + origin.user + origin.note));
+  RR_ASSERT(origin.pid > 0 && origin.since >= kEpoch);
 }
 
 }  // namespace
 
 /// The input is the value of a lock key, and also HOST|SINCE|USER|NOTE.
 void fuzz_token(std::string_view text) {
-  const std::optional<store::Holder> holder = store::parse_holder(text);
-  const std::optional<store::Holder> pause = store::parse_pause(text);
-  if (holder) check_holder(*holder);
-  if (pause) check_holder(*pause);
-  RR_ASSERT(holder.has_value() + pause.has_value() + store::is_reservation(text) <= 1);
+  using Kind = core::LockValue::Kind;
+  const core::LockValue value = store::parse_token(text);
+  RR_ASSERT(value.token == text && text.contains(value.run));
+  RR_ASSERT(value.run.empty() == (value.kind == Kind::foreign || value.kind == Kind::pause));
+  if (value.has_acquired() || value.kind == Kind::pause) {
+    check_origin(value.origin);
+  } else {
+    RR_ASSERT(value.origin == core::Origin());
+  }
 
-  const store::Holder written{.host = take_text(text),
-                              .pid = 7,
-                              .since = from_unix(take_number(text)),
-                              .user = take_text(text),
-                              .note = take_text(text)};
+  const core::Origin written{.host = take_text(text),
+                             .pid = 7,
+                             .since = from_unix(take_number(text)),
+                             .user = take_text(text),
+                             .note = take_text(text)};
   const std::string token = store::make_token(kRunId, core::Attempt(1), written).get();
-  const store::Holder read = store::parse_holder(token).value();
-  RR_ASSERT(read.pid == written.pid && read.since == written.since && !read.finished);
-  RR_ASSERT(store::parse_holder(token + "+").value().finished);
-  const store::Break broken =
-      store::parse_break(store::format_break({std::string(kRunId), written})).value();
-  RR_ASSERT(broken.run == kRunId && broken.origin == read);
+  const core::Origin read = store::as_stored(written);
+  RR_ASSERT(read.pid == written.pid && read.since == written.since);
   const std::string paused =
       *(store::pause_command("key", {{written, Duration::infinite()}}).end() - 2);
-  RR_ASSERT(fields_of(store::parse_pause(paused).value()) == fields_of(read));
+  for (const auto& [stored, kind] : {std::pair(token, Kind::running),
+                                     {token + "+", Kind::retained},
+                                     {store::format_break(kRunId, written), Kind::broken},
+                                     {paused, Kind::pause}}) {
+    const core::LockValue parsed = store::parse_token(stored);
+    RR_ASSERT(parsed.kind == kind && parsed.origin == read);
+    RR_ASSERT(kind == Kind::pause || parsed.run == kRunId);
+  }
+
   // Names that are empty, very long or contain a delimiter are not returned as they were.
   for (const std::string& name : {printable(written.host), printable(written.user)}) {
     if (name.empty() || name.size() > 64 || name.find_first_of("[]:") != std::string::npos) return;
@@ -91,13 +97,13 @@ void fuzz_start(std::string_view text) {
   const std::string id = take_text(text);
   // An ID comes from the command line.
   if (id.empty() || id.contains('\0')) return;
-  const store::Holder holder{.host = "host", .pid = 7, .user = "user", .note = take_text(text)};
-  const store::StartDetails details{.schedule = "@" + take_text(text),
-                                    .zone = take_text(text),
-                                    .due = from_unix(take_number(text)),
-                                    .has_systemd_dst = id.size() % 2 == 0,
-                                    .clock_offset = Seconds(-1),
-                                    .took_ms = take_number(text)};
+  const core::Origin holder{.host = "host", .pid = 7, .user = "user", .note = take_text(text)};
+  const core::StartDetails details{.schedule = "@" + take_text(text),
+                                   .zone = take_text(text),
+                                   .due = from_unix(take_number(text)),
+                                   .has_systemd_dst = id.size() % 2 == 0,
+                                   .clock_offset = Seconds(-1),
+                                   .took_ms = take_number(text)};
   const std::string token = store::make_token(kRunId, core::Attempt(2), holder).get();
   const core::Start start{.state = core::Start::State::succeeded,
                           .token = store::with_details(token, details)};
@@ -108,7 +114,7 @@ void fuzz_start(std::string_view text) {
   RR_ASSERT(record.occurrences.size() == 1 && record.id_of_run(kRunId) == id);
   const core::Start& read = record.occurrences.front().starts.front();
   RR_ASSERT(read.state == start.state && read.attempt == core::Attempt(2));
-  RR_ASSERT(fields_of(store::details_of(read)) == fields_of(details));
+  RR_ASSERT(fields_of(read.details) == fields_of(details));
   RR_ASSERT(store::entry_of(read).origin.host == holder.host);
 }
 
@@ -134,7 +140,7 @@ void fuzz_record(std::string_view text) {
         RR_ASSERT(line.contains("\tsuccess " + start.token));
       const store::HistoryEntry entry = store::entry_of(start);
       RR_ASSERT(is_printable(entry.id + entry.origin.host + entry.state_name()));
-      const std::string schedule = store::format_schedule(store::details_of(start));
+      const std::string schedule = store::format_schedule(start.details);
       RR_ASSERT(is_printable(schedule));
       RR_ASSERT(store::format_schedule(store::parse_details(schedule)) == schedule);
     }
@@ -146,12 +152,17 @@ void fuzz_record(std::string_view text) {
 /// The input is CAUSE|SUBJECT|DETAIL|HOST|TIME|NOTICES. The notice is added to the others.
 void fuzz_notices(std::string_view text) {
   constexpr auto kKinds = static_cast<std::size_t>(store::Notice::Kind::other) + 1;
-  const store::Notice notice{.kind = static_cast<store::Notice::Kind>(text.size() % kKinds),
-                             .cause = take_text(text),
-                             .subject = take_text(text),
-                             .detail = take_text(text),
-                             .host = take_text(text),
-                             .time = from_unix(take_number(text))};
+  store::Notice notice{.kind = static_cast<store::Notice::Kind>(text.size() % kKinds),
+                       .cause = take_text(text),
+                       .subject = take_text(text),
+                       .detail = take_text(text),
+                       .host = take_text(text),
+                       .time = from_unix(take_number(text))};
+  if (notice.kind == store::Notice::Kind::held || notice.kind == store::Notice::Kind::wrong_clock) {
+    const core::Origin origin{.host = std::exchange(notice.detail, ""), .pid = 7};
+    notice.holder = store::parse_token(store::make_token(kRunId, core::Attempt(1), origin).get());
+  }
+
   // lua/add_notice.lua stores the first six of its ten arguments.
   const redis::Command command = store::notice_command(
       {.key = LockKey("key"), .notice = notice, .candidate = {kEpoch, "run"}});
@@ -189,7 +200,7 @@ void fuzz_marks(std::string_view text) {
 /// The input is the value of a history key.
 void fuzz_history(std::string_view text) {
   if (const auto previous = store::parse_previous_run(text))
-    RR_ASSERT(is_printable(previous->id + previous->origin) && previous->age >= Duration());
+    RR_ASSERT(is_printable(previous->id + previous->origin.host) && previous->age >= Duration());
 
   const auto read = [text](std::int64_t ttl_ms) {
     return store::parse_history(stored_value(text, ttl_ms));
@@ -208,7 +219,7 @@ void fuzz_history(std::string_view text) {
   // Every line after the header is a run or the trimmed failure.
   RR_ASSERT((fresh->runs.size() + 1 < count_lines(text)) == fresh->trimmed_failure.has_value());
   for (const store::HistoryEntry& run : fresh->runs) {
-    check_holder(run.origin);
+    check_origin(run.origin);
     RR_ASSERT(is_printable(run.id + run.state_name() + run.broken_by.value_or("")));
     RR_ASSERT(run.age >= Duration() && run.took.value_or(Duration()) >= Duration());
   }

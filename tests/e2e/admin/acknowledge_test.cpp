@@ -149,7 +149,7 @@ TEST_CASE("--acknowledge says that a killed run is not acknowledged while it hol
   const ProcessResult early = time.run({"-q", "--json", "--acknowledge", "job"});
   CHECK_EXIT(early, exit_with(0));
   CHECK(Json::parse(early.out).at("running").at("pid") == run.pid());
-  CHECK(contains(early.err, "still holds the lock, and is not acknowledged"));
+  CHECK(contains(early.err, "may still be running, and is not acknowledged"));
 
   server.del(kJobKey);
   CHECK(time.monitor() == exit_with(1));
@@ -202,7 +202,11 @@ TEST_CASE("--acknowledge warns that a run can still fail after --break") {
   options.insert(options.end(), {"--schedule", kDaily});
   const Run run = start_holder(time, options);
   time.advance_to(kHour);
-  const Run breaking = start_break(time.launch({"--break", "--yes", "job"}));
+  start_break(time.launch({"--break", "--yes", "job"}));
+  CHECK(contains(time.run({"--acknowledge", "job"}).err, "may still be running, and is not"));
+
+  time.advance_to(kHour + team::kMinute);
+  CHECK_EXIT(time.run({"--break", "--yes", "job"}), exit_with(0));
   CHECK(contains(time.run({"--acknowledge", "job"}).err, "may not have noticed --break yet"));
   CHECK(time.monitor() == exit_with(0));
 }

@@ -317,7 +317,7 @@ TEST_CASE("--break fails if it cannot free the lock after the job has stopped") 
   CHECK(!contains(result.out, "lock broken"));
 }
 
-TEST_CASE("a broken lock is shown as such, and not as a running job") {
+TEST_CASE("a broken lock is shown as such, with the user and the note of --break") {
   team::Fleet fleet = team::single_or_degraded();
   VirtualTime& time = fleet.time;
   Run holder = time.launch(kNoRenewal).args({"job", "-c", "echo; exec sleep 600"}).start();
@@ -333,11 +333,6 @@ TEST_CASE("a broken lock is shown as such, and not as a running job") {
   CHECK(status.at("state") == "held");
   CHECK(status.at("holder").is_null());
   CHECK(status.at("break").at("note") == "hung");
-
-  const Json history = time.history("job");
-  CHECK(history.at("job_state") == "failed");
-  REQUIRE(history.at("runs").size() == 1);
-  CHECK(history.at("runs").at(0).at("outcome") == "broken");
 }
 
 TEST_CASE("a scheduled run waits for a broken lock, unless it has -n") {

@@ -62,18 +62,74 @@ TEST_CASE("--break does not end a pause") {
   CHECK_EXIT(redlock(server, {"job", "true"}).run(), exit_with(75));
 }
 
-TEST_CASE("the history shows a break until the holder records its end") {
+TEST_CASE("the history shows a break if the lock is freed before the holder records its end") {
   for (const char* slots : {"1", "2"}) {
     CAPTURE(slots);
     const Quorum quorum(3);
     const auto history = [&] { return redlock(quorum, {"--history", "job"}).run().out; };
     Run holder = start_holder(redlock(quorum, {"--slots", slots}));
-    Run breaking = start_break(redlock(quorum, {"--slots", slots}).args(kBreak));
+    CHECK_EXIT(break_twice(redlock(quorum, {"--slots", slots}).args(kBreak)), exit_with(0));
     CHECK_MESSAGE(contains(history(), "lock " + phrase::kRemovedWithBreak), history());
     holder.signal(SIGTERM);
-    CHECK_EXIT(breaking.wait(), exit_with(0));
+    holder.wait();
     CHECK_MESSAGE(!contains(history(), phrase::kNoEndRecorded), history());
   }
+}
+
+TEST_CASE("while --break holds the lock, its run counts as running for every command") {
+  for (const std::size_t servers : {1U, 3U}) {
+    CAPTURE(servers);
+    Quorum quorum(servers);
+    const OnceJob job(quorum.arguments());
+    Args options = kNoRenewal;
+    options.append_range(Args{"--once-for", "v1"});
+    Run holder = job.hold(options);
+    REQUIRE(wait_until([&] { return quorum.count(kJobKey) == servers; }));
+    Run breaking = start_break(redlock(quorum, kBreak));
+
+    CHECK_EXIT(job.manage({"--yes", "--forget"}), exit_with(75));
+    const ProcessResult forget = job.manage({"--yes", "--forget", "--once-for", "v1"});
+    CHECK_EXIT(forget, exit_with(75));
+    CHECK(contains(forget.err, "--break still holds the lock of occurrence 'v1'"));
+
+    const std::string status = job.manage({"--status"}).out;
+    CHECK_MESSAGE(contains(status, "occurrence 'v1': running"), status);
+    CHECK_MESSAGE(!contains(status, phrase::kRemovedWithBreak), status);
+    const auto listed = nlohmann::json::parse(redlock(quorum, {"--list", "--json"}).run().out);
+    CHECK(listed[0]["occurrence"] == "v1");
+
+    const auto history = nlohmann::json::parse(job.manage({"--history", "--json"}).out);
+    CHECK(history["job_state"] == "running");
+    REQUIRE(history["runs"].size() == 1);
+    CHECK(history["runs"][0]["outcome"] == "running");
+    CHECK(history["runs"][0]["broken_by"] == os::user_name() + "@" + os::host_name());
+    CHECK(contains(job.manage({"--history"}).out, "running, despite --break by "));
+
+    CHECK(contains(job.manage({"--pause", "1h"}).err, "still running on " + os::host_name()));
+    quorum.each(0, servers, [](RedisServer& server) { server.del("{lock:job}:history{}:fence"); });
+    CHECK(contains(job.manage({"--pause", "2h"}).err, "still running on unknown"));
+
+    job.finish();
+    CHECK_EXIT(breaking.wait(), exit_with(0));
+    CHECK(contains(job.manage({"--status"}).out, "occurrence 'v1': done"));
+  }
+}
+
+TEST_CASE("a nested run with an occurrence is refused also while --break holds the outer lock") {
+  RedisServer server;
+  const OnceJob job(server);
+  const std::string nested = std::string(OnceJob::kBlock) + R"(
+    "$PROGRAM" -r "$SERVER" --once-for v1 job -- true; echo $?)";
+  Run holder =
+      job.launch(kNoRenewal, nested).env("PROGRAM", binary()).env("SERVER", server.url()).start();
+  holder.run_until([&job] { return !job.starts().empty(); });
+  Run breaking = start_break(redlock(server, kBreak));
+
+  job.finish();
+  const ProcessResult result = holder.wait();
+  CHECK(result.out == "64\n");
+  CHECK(contains(result.err, "--once-for cannot be used in a nested run"));
+  CHECK_EXIT(breaking.wait(), exit_with(0));
 }
 
 TEST_CASE("the holder and the history name who has used --break") {

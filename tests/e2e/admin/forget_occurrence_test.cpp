@@ -165,11 +165,13 @@ TEST_CASE("the cooldown of an occurrence is not ended while runs are waiting") {
   CHECK(contains(job.run("x").err, phrase::kAlreadyDone));
 }
 
-TEST_CASE("--forget warns about a start whose lock was broken") {
+TEST_CASE("--forget warns about a start whose lock was broken and freed") {
   const RedisServer server;
   const OnceJob job(server);
-  const Run run = job.hold({"--once-for", "x", "--ttl", "1h"});
-  const Run breaking = start_break(redlock(server, {"--break", "--yes", "job"}));
+  OnceJob::Args options = kNoRenewal;
+  options.insert(options.end(), {"--once-for", "x"});
+  const Run run = job.hold(options);
+  CHECK_EXIT(break_twice(redlock(server, {"--break", "--yes", "job"})), exit_with(0));
   CHECK(contains(forget(job, "x").err, "may still be active"));
 }
 

@@ -18,7 +18,7 @@ inline const LockKey kLock(kJobKey);
 
 /// Records a start with the script of a real run, which is much faster than starting one.
 inline void record_start(RedisServer& server, const std::string& id, const core::Start& start,
-                         const store::Holder& holder, const store::StartDetails& details = {}) {
+                         const core::Origin& holder, const core::StartDetails& details = {}) {
   store::LeaseParameters run;
   run.key = kLock;
   run.slots = {kLock};

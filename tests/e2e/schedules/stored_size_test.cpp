@@ -56,7 +56,7 @@ class Occurrences {
   }
 
   /// Records a success, by default with --once-for. Returns the IDs that have left its archive.
-  Ids add(const std::string& id, const store::StartDetails& details = {}) {
+  Ids add(const std::string& id, const core::StartDetails& details = {}) {
     const std::string archive = store::archive_key(kLock, id);
     const Ids before = ids_in(archive);
     const core::Start success{.run = std::format("{:032x}", ++runs_),
@@ -164,7 +164,7 @@ TEST_CASE("the stored size is within the bound in src/store/README.md") {
   constexpr std::size_t kBytesPerStart = 80;
   constexpr std::size_t kMaxStarts = 109;
   // Every number has its greatest length.
-  const store::Holder holder{"web-eu-007", 4'194'304, from_unix(1'893'983'400)};
+  const core::Origin holder{"web-eu-007", 4'194'304, from_unix(1'893'983'400)};
   RedisServer server;
   int runs = 0;
   const auto add_starts = [&](const std::string& id, int count, core::Start::State state) {

@@ -108,7 +108,7 @@ TEST_CASE("a heal never overwrites another client's key or lowers the fencing co
   NodeDriver driver(server.url(), multi_server_options());
   const Outcome held = driver.outcome(driver.send(RequestKind::heal, 1, 5'000));
   CHECK(held.reply_code == ReplyCode::held);
-  CHECK(held.holder.token == "other");
+  CHECK(held.holder.value.token == "other");
   CHECK(server.get(kJobKey) == "other");
   server.del(kJobKey);
   server.set(kJobFence, "7000");

@@ -132,7 +132,7 @@ TEST_CASE("a lock held by another run is reported with its holder and remaining 
   holder.outcome(holder.acquire());
   const Outcome held = driver.outcome(driver.acquire());
   CHECK(held.reply_code == ReplyCode::held);
-  CHECK(held.holder.token == token_text(1, kOtherRun));
+  CHECK(held.holder.value.token == token_text(1, kOtherRun));
   CHECK(held.holder.remaining > Duration::seconds(29));
   CHECK(held.holder.remaining <= Duration::seconds(30));
   CHECK(driver.outcome(driver.renew()).reply_code == ReplyCode::foreign);
@@ -168,7 +168,7 @@ TEST_CASE("a foreign key of any type, size or TTL counts as held and is not modi
   const std::string before = server.command({"DUMP", kJobKey}).text;
   const Outcome held = driver.outcome(driver.acquire());
   CHECK(held.reply_code == ReplyCode::held);
-  CHECK(held.holder.token == holder);
+  CHECK(held.holder.value.token == holder);
   CHECK(held.holder.remaining.is_infinite() == !has_ttl);
   if (has_ttl) CHECK(held.holder.remaining > Duration::seconds(50));
   CHECK(driver.outcome(driver.renew()).reply_code == ReplyCode::foreign);

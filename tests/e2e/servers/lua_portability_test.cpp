@@ -10,6 +10,7 @@
 #include "e2e/once_job.h"
 #include "e2e/repeated_break.h"
 #include "store/lease_scripts.h"
+#include "store/token.h"
 #include "support/base/wall_time.h"
 #include "support/runner/test_size.h"
 #include "support/servers/script_host.h"

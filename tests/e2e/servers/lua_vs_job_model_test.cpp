@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "store/forget.h"
+#include "store/formats.h"
 #include "store/lease_scripts.h"
 #include "support/base/wall_time.h"
 #include "support/runner/seed.h"
@@ -86,9 +87,9 @@ std::string describe(const store::Marks& marks) {
 std::string describe(const job::JobCopy& copy) {
   const auto seconds = [](std::optional<Duration> span) { return span ? span->ms() / 1000 : -1; };
   const store::History& history = copy.history;
-  std::string text =
-      fmt::format("lock '{}' {}\nhistory {} {} {}", copy.locks.at(0).token, copy.locks.at(0).fence,
-                  history.fence, seconds(history.success_age), history.is_full);
+  std::string text = fmt::format("lock '{}' {}\nhistory {} {} {}", copy.locks.at(0).value.token,
+                                 copy.locks.at(0).fence, history.fence,
+                                 seconds(history.success_age), history.is_full);
   if (copy.pause)
     text += fmt::format("\npause {} {}", to_unix(copy.pause->origin.since),
                         seconds(copy.pause->remaining));
@@ -269,7 +270,7 @@ class Sequence {
   void forget() {
     const store::OccurrenceRecord record = read_record();
     if (running_ || record.occurrences.empty()) return;
-    const store::StoredOccurrence& occurrence = record.occurrences.front();
+    const core::StoredOccurrence& occurrence = record.occurrences.front();
     for (const store::StartsKey which : {store::StartsKey::record, store::StartsKey::archive})
       evaluate(store::cancel_starts_command(key_, occurrence.id, which, occurrence.starts));
     model_.forget(occurrence.id);
@@ -299,7 +300,7 @@ class Sequence {
     REQUIRE(describe(model_.read(now_)) == describe(real));
 
     std::vector<std::string> ids;
-    for (const store::StoredOccurrence& each : real.record.occurrences) ids.push_back(each.id);
+    for (const core::StoredOccurrence& each : real.record.occurrences) ids.push_back(each.id);
     REQUIRE(model_.occurrence_ids() == ids);
     if (ids.size() < last_record_size_ && ids.size() < StoredJob::kRecordLines / 2)
       covered.insert("shortened");

@@ -17,6 +17,7 @@
 #include "model/serve.h"
 #include "redis/reply.h"
 #include "sim/simulator/world.h"
+#include "store/formats.h"
 #include "store/history.h"
 #include "store/incident_notices.h"
 #include "store/lease_replies.h"
@@ -156,11 +157,12 @@ std::string format_outcome(const core::Outcome& o) {
       "result={} fence={} raised={} ttl={} holder={} id={} notifies={} running={} finished={} "
       "score={} ahead={} subscribed={} identified={} slots=",
       static_cast<int>(o.reply_code), o.fence.get(), o.raised, o.holder.remaining.ms(),
-      normalize(o.holder.token), normalize(o.holder.id), o.holder.notifies_next,
+      normalize(o.holder.value.token), normalize(o.holder.id), o.holder.notifies_next,
       o.holder.is_running, o.holder.is_retained, o.queue_entry.ticket, o.queue_entry.ahead,
       o.queue_entry.subscribed, !o.server_id.empty());
   for (const std::string& holder : o.holder.slots) text += normalize(holder) + ",";
-  text += fmt::format(" paused={}", o.holder.is_pause);
+  text +=
+      fmt::format(" paused={} kind={}", o.holder.is_pause, static_cast<int>(o.holder.value.kind));
   if (o.holder.slot_remaining) text += fmt::format(" slot_ttl={}", o.holder.slot_remaining->ms());
   if (const std::optional<core::PastRun>& run = o.previous_run) {
     text += fmt::format(" previous={} age={} unfinished={}", normalize(run->id).substr(0, 8),
@@ -456,7 +458,7 @@ class Sequence {
     if (once_) compare_record();
   }
 
-  std::vector<store::StoredOccurrence> read_occurrences(const std::string& key) {
+  std::vector<core::StoredOccurrence> read_occurrences(const std::string& key) {
     const store::OccurrenceRecord record =
         store::parse_record(evaluate(store::record_command(key)), key);
     REQUIRE(!record.error);
@@ -469,15 +471,15 @@ class Sequence {
     const auto real = server_.get(key);
     REQUIRE((record.entries.empty() && record.notices.empty()) == !real);
     if (!real) return;
-    const std::vector<store::StoredOccurrence> recent = read_occurrences(key);
+    const std::vector<core::StoredOccurrence> recent = read_occurrences(key);
     REQUIRE(recent.size() <= record.entries.size());
     std::size_t index = 0;
     for (const auto& [id, starts] : record.entries) {
       // The record has the latest IDs in order. The others are only in their archives.
-      const std::vector<store::StoredOccurrence> candidates =
+      const std::vector<core::StoredOccurrence> candidates =
           index < recent.size() ? std::vector{recent[index++]}
                                 : read_occurrences(store::archive_key(identity_.key, id));
-      const auto stored = std::ranges::find(candidates, id, &store::StoredOccurrence::id);
+      const auto stored = std::ranges::find(candidates, id, &core::StoredOccurrence::id);
       REQUIRE(stored != candidates.end());
       REQUIRE(format_starts(starts) == format_starts(stored->starts));
     }

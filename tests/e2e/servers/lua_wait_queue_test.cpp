@@ -45,7 +45,7 @@ TEST_CASE("waiters are queued in arrival order and keep their position when they
   const Outcome one = first.outcome(first.queue());
   const Outcome two = second.outcome(second.queue());
   CHECK(one.reply_code == ReplyCode::held);
-  CHECK(one.holder.token == token_text(1, QueueClient::run_id(0)));
+  CHECK(one.holder.value.token == token_text(1, QueueClient::run_id(0)));
   CHECK(one.holder.notifies_next);
   CHECK(one.holder.remaining > Duration::seconds(29));
   CHECK(one.queue_entry.subscribed);
@@ -131,7 +131,7 @@ TEST_CASE("the lock is briefly reserved for the notified waiter") {
     newcomer.outcome(newcomer.release());
   } while (true);
   CHECK(refused.reply_code == ReplyCode::held);
-  CHECK(refused.holder.token == reservation_for(1));
+  CHECK(refused.holder.value.token == reservation_for(1));
   CHECK(refused.holder.notifies_next);
   CHECK(refused.holder.remaining <= Duration::milliseconds(200));
   SUBCASE("the waiter acquires the lock") {
@@ -172,7 +172,7 @@ TEST_CASE("the reply to leaving the queue identifies the holder") {
   REQUIRE(leaving.outcome(leaving.queue()).queue_entry.subscribed);
   const Outcome left = leaving.outcome(leaving.hand_over());
   CHECK(left.reply_code == ReplyCode::foreign);
-  CHECK(left.holder.token == token_text(1, QueueClient::run_id(0)));
+  CHECK(left.holder.value.token == token_text(1, QueueClient::run_id(0)));
   CHECK(left.holder.remaining > Duration::seconds(20));
 }
 

@@ -200,7 +200,7 @@ void Host::record_refusal(const core::ServerReply& reply) {
   const std::size_t server = links[reply.server.get()]->server();
   const core::ReplyCode code = reply.outcome.reply_code;
   if (code == core::ReplyCode::held)
-    world_.record(index, "node %n has the key of " + reply.outcome.holder.token, server);
+    world_.record(index, "node %n has the key of " + reply.outcome.holder.value.token, server);
   if (code == core::ReplyCode::finished)
     world_.record(index, "node %n is free, but grants no start", server);
   if (code == core::ReplyCode::failed)

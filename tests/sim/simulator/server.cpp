@@ -76,17 +76,26 @@ core::Outcome Server::execute(const Message& message) {
   return {};
 }
 
+core::LockValue::Kind Server::kind_of(const Key& key) {
+  using enum core::LockValue::Kind;
+  if (key.run == kPause) return pause;
+  if (key.run == kForeignClient) return foreign;
+  if (key.finished) return retained;
+  return key.attempt == core::Attempt() ? reservation : running;
+}
+
 core::Outcome Server::held_by(const Key& key, core::ReplyCode reply_code) const {
   core::Outcome outcome;
   outcome.reply_code = reply_code;
   outcome.holder.remaining = key.expires.is_never() ? Duration::infinite() : key.expires - local();
+  outcome.holder.value.kind = kind_of(key);
   if (key.run == kPause) {
-    outcome.holder.token = outcome.holder.id = "pause";
+    outcome.holder.value.token = outcome.holder.id = "pause";
     outcome.holder.is_pause = outcome.holder.notifies_next = true;
     return outcome;
   }
   outcome.holder.id = key.run == kForeignClient ? "another client" : run_name(key.run);
-  outcome.holder.token =
+  outcome.holder.value.token =
       outcome.holder.id + "." + std::to_string(key.attempt.get()) + (key.finished ? "+" : "");
   outcome.holder.notifies_next = key.run != kForeignClient;
   outcome.holder.is_running = key.attempt != core::Attempt() && !key.finished;
@@ -110,7 +119,7 @@ core::Outcome Server::held_with_slots(std::uint32_t slot) {
     outcome.holder.is_pause = outcome.holder.is_pause && other.holder.is_pause;
     if (other.holder.remaining >= outcome.holder.remaining) continue;
     outcome.holder.remaining = other.holder.remaining;
-    outcome.holder.token = other.holder.token;
+    outcome.holder.value = other.holder.value;
     outcome.holder.notifies_next = other.holder.notifies_next;
   }
   return outcome;

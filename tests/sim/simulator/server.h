@@ -175,6 +175,7 @@ class Server {
   void end_pause();
   std::optional<core::PastRun> previous_run(const Message& message) const;
   void record_release(const Message& message);
+  static core::LockValue::Kind kind_of(const Key& key);
   core::Outcome held_by(const Key& key, core::ReplyCode reply_code = core::ReplyCode::held) const;
   void set_key(const Message& message);
   void drop_key(std::uint64_t by, std::uint32_t slot);

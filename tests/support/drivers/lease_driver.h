@@ -111,7 +111,7 @@ class LeaseDriver {
     core::Outcome outcome;
     outcome.reply_code = core::ReplyCode::held;
     outcome.holder.remaining = remaining;
-    outcome.holder.token = "other";
+    outcome.holder.value.token = "other";
     return reply(server, outcome);
   }
   /// Replies to a queue request: the holder sends notifications, and `ahead` waiters precede us.
@@ -120,7 +120,7 @@ class LeaseDriver {
     core::Outcome outcome;
     outcome.reply_code = remaining > Duration() ? core::ReplyCode::held : core::ReplyCode::gone;
     outcome.holder.remaining = remaining;
-    outcome.holder.token = outcome.holder.id = "other";
+    outcome.holder.value.token = outcome.holder.id = "other";
     outcome.holder.notifies_next = true;
     outcome.queue_entry = {.ticket = 100 + ahead, .ahead = ahead, .subscribed = subscribed};
     return reply(server, outcome);

@@ -17,6 +17,7 @@
 #include "base/wall_time.h"
 #include "client/lease_client.h"
 #include "os/event_loop.h"
+#include "store/token.h"
 #include "support/base/wait.h"
 
 namespace redlock::test {

@@ -172,7 +172,7 @@ core::Outcome healthy_reply(const core::Request& request, Stored stored) {
   if (request.reads_starts) outcome.starts.emplace();
   if (stored == Stored::other_work) {
     outcome.reply_code = ReplyCode::held;
-    outcome.holder.token = outcome.holder.id = "other";
+    outcome.holder.value.token = outcome.holder.id = "other";
     outcome.holder.remaining = secs(30);
     outcome.holder.is_running = true;
   } else if (stored == Stored::dead_attempt) {

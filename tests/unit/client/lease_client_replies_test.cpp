@@ -221,7 +221,7 @@ TEST_CASE("a held reply reports the holder and the remaining TTL") {
   CHECK(held(1500).server_id == "abc");
   CHECK(held(1500).holder.id == holder);
   CHECK(held(1500).reply_code == ReplyCode::held);
-  CHECK(held(1500).holder.token == holder);
+  CHECK(held(1500).holder.value.token == holder);
   CHECK(held(1500).holder.remaining == Duration::milliseconds(1500));
   CHECK(held(0).holder.remaining == Duration());
   CHECK(held(-1).holder.remaining.is_infinite());
@@ -240,7 +240,7 @@ TEST_CASE("with slots, the outcome lists every holder and describes the first sl
   CHECK(taken.reply_code == ReplyCode::held);
   CHECK(taken.holder.slots == std::vector<std::string>{"a", "b", "?"});
   CHECK(taken.holder.id == "b");
-  CHECK(taken.holder.token.empty());
+  CHECK(taken.holder.value.token.empty());
   CHECK(taken.holder.remaining == Duration::milliseconds(300));
   const Outcome free =
       slots({resp::integer(-2), resp::bulk(""), resp::integer(900), resp::bulk("b")});
@@ -259,7 +259,7 @@ TEST_CASE("a grant may list the holder of every slot, after the previous run") {
   const Outcome listed = granted({resp::bulk("a"), resp::bulk(""), resp::bulk(token_text(3))});
   CHECK(listed.reply_code == ReplyCode::granted);
   CHECK(listed.holder.slots == std::vector<std::string>{"a", "", kRunId});
-  CHECK(listed.holder.token.empty());
+  CHECK(listed.holder.value.token.empty());
   CHECK(!listed.previous_run);
 
   CHECK(granted({}).reply_code == ReplyCode::granted);
@@ -322,7 +322,8 @@ TEST_CASE("a foreign or missing key is reported if the server is a master or its
       CHECK(result.connection_kept);
     }
   }
-  CHECK(exchange_with(RequestKind::renew, kAbsences[0].bytes).outcome.holder.token == "their");
+  CHECK(exchange_with(RequestKind::renew, kAbsences[0].bytes).outcome.holder.value.token ==
+        "their");
 }
 
 TEST_CASE("a foreign or missing key on a replica or Sentinel is a server failure") {

@@ -18,7 +18,7 @@ TEST_CASE("a running holder with a longer TTL blocks the grant even from a minor
       d.begin();
       Outcome held;
       held.reply_code = ReplyCode::held;
-      held.holder.token = held.holder.id = "contender";
+      held.holder.value.token = held.holder.id = "contender";
       held.holder.remaining = longer ? ms(5000) : ms(2900);
       held.holder.is_running = runs;
       d.reply(0, held);
@@ -76,7 +76,7 @@ TEST_CASE("without --wait, a held lock is reported after one request and needs n
   CHECK(gave_up->why == Refusal::held);
   CHECK(d.sent.size() == 1);
   REQUIRE(d.lease.last_held());
-  CHECK(d.lease.last_held()->holder.token == "other");
+  CHECK(d.lease.last_held()->holder.value.token == "other");
   CHECK(d.lease.last_held()->holder.remaining == ms(500));
 }
 

@@ -130,12 +130,12 @@ TEST_CASE("a new vote empties the report, but keeps the latency and the previous
   ScriptedServer server = ScriptedServer::with_key();
   core::Outcome outcome;
   outcome.reply_code = ReplyCode::held;
-  outcome.holder.token = "other";
+  outcome.holder.value.token = "other";
   server.on_reply_accepted({0, {}, outcome, 0, kStart});
   server.on_overdue();
   server.on_asked_to_vote();
   CHECK(server.report().reply_code == ReplyCode::unknown);
-  CHECK(server.report().holder.token.empty());
+  CHECK(server.report().holder.value.token.empty());
   CHECK_FALSE(server.report().overdue);
   CHECK(server.report().previous_token == "other");
   CHECK(server.report().round_trip == ms(5));

@@ -23,7 +23,7 @@ core::Outcome with_starts(core::Starts starts, const std::string& holder = "") {
   core::Outcome outcome;
   outcome.reply_code = holder.empty() ? core::ReplyCode::granted : core::ReplyCode::held;
   outcome.fence = FencingToken(7);
-  outcome.holder.token = outcome.holder.id = holder;
+  outcome.holder.value.token = outcome.holder.id = holder;
   outcome.holder.remaining = Duration::seconds(3);
   outcome.starts = std::move(starts);
   return outcome;

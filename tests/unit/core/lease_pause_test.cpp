@@ -11,7 +11,7 @@ namespace {
 core::Outcome blocked_by(const std::string& holder) {
   core::Outcome outcome;
   outcome.reply_code = core::ReplyCode::held;
-  outcome.holder.token = outcome.holder.id = holder;
+  outcome.holder.value.token = outcome.holder.id = holder;
   outcome.holder.remaining = Duration::seconds(3);
   outcome.holder.is_pause = holder == "pause";
   return outcome;
@@ -26,7 +26,7 @@ TEST_CASE("the majority decides whether a pause or a holder is reported") {
     driver.reply(0, blocked_by(paused ? "pause" : "run"));
     driver.reply(1, blocked_by(paused ? "pause" : "run"));
     driver.reply(2, blocked_by(paused ? "run" : "pause"));
-    CHECK(driver.lease.last_held().value_or(core::ServerReport()).holder.token ==
+    CHECK(driver.lease.last_held().value_or(core::ServerReport()).holder.value.token ==
           (paused ? "pause" : "run"));
     REQUIRE(driver.sent.back().request.kind == core::RequestKind::queue);
     CHECK(driver.sent.back().request.checks_pause == !paused);

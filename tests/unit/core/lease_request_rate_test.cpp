@@ -27,7 +27,7 @@ Outcome outcome_of(ReplyCode reply_code) {
   Outcome outcome;
   outcome.reply_code = reply_code;
   outcome.reason = "test";
-  outcome.holder.token = outcome.holder.id = reply_code == ReplyCode::held ? "other" : "";
+  outcome.holder.value.token = outcome.holder.id = reply_code == ReplyCode::held ? "other" : "";
   outcome.holder.slots.assign(3, "");
   return outcome;
 }

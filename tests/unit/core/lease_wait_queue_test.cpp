@@ -360,10 +360,10 @@ TEST_CASE("a waiter that gives up reports the current holder") {
   d.tick();
   Outcome outcome;
   outcome.reply_code = ReplyCode::foreign;
-  outcome.holder.token = "new holder";
+  outcome.holder.value.token = "new holder";
   outcome.holder.remaining = ms(7);
   CHECK(only<GaveUp>(d.reply(0, outcome)));
-  CHECK(d.lease.last_held()->holder.token == "new holder");
+  CHECK(d.lease.last_held()->holder.value.token == "new holder");
   CHECK(d.lease.last_held()->holder.remaining == ms(7));
 }
 

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "job/job_state.h"
+#include "store/formats.h"
 #include "support/base/wall_time.h"
 #include "unit/job/nightly_job.h"
 
@@ -136,9 +137,8 @@ TEST_CASE("a job keeps its alarm if 2.0.0 has dropped the line of its last succe
 
   const Time now = night(100) + (2 * kHour);
   JobCopy copy = job.server.read(now);
-  std::erase_if(copy.starts, [](const core::Start& start) {
-    return store::start_time(start) < from_unix(night(40));
-  });
+  std::erase_if(copy.starts,
+                [](const core::Start& start) { return start.began() < from_unix(night(40)); });
   CHECK(to_unix(test::merged({copy}, {}, now).schedule.value().due) == night(40));
 }
 

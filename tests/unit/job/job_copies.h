@@ -5,6 +5,7 @@
 #include <string>
 
 #include "job/merge.h"
+#include "store/token.h"
 #include "support/base/wall_time.h"
 
 namespace redlock::test {
@@ -26,7 +27,7 @@ inline job::JobCopy failed_copy() {
 inline store::LockStatus key_with(const std::string& token) {
   store::LockStatus status;
   status.exists = !token.empty();
-  status.token = token;
+  status.value = store::parse_token(token);
   return status;
 }
 

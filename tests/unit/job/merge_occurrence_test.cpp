@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "inspect/job_text.h"
+#include "store/formats.h"
 #include "support/base/wall_time.h"
 #include "unit/job/job_copies.h"
 
@@ -15,7 +16,7 @@ std::string token_of_run(char run) {
   return std::string(32, run) + ".1@" + run + ":7:" + run;
 }
 
-store::StoredOccurrence one_start(const std::string& id, const std::string& state, char run) {
+core::StoredOccurrence one_start(const std::string& id, const std::string& state, char run) {
   return {id, store::parse_starts("\t" + state + " " + token_of_run(run)).value()};
 }
 
@@ -89,7 +90,7 @@ TEST_CASE("the default occurrence is that of the holder, or else the most recent
 TEST_CASE("the history orders the starts, not the clocks of their hosts") {
   // Run 9 was the first, on a host whose clock is ahead. The last server has missed run 2.
   const auto entry = [](char run, std::int64_t minutes_ago) {
-    return store::HistoryEntry{.id = std::string(store::kIdDigits, run),
+    return store::HistoryEntry{.id = store::history_id(token_of_run(run)),
                                .origin = {.host = "h", .since = from_unix(run - '0')},
                                .age = Duration::seconds(60 * minutes_ago),
                                .took = Duration(),
@@ -104,7 +105,7 @@ TEST_CASE("the history orders the starts, not the clocks of their hosts") {
   SUBCASE("of different occurrences") {
     id = "v2";
     for (const std::size_t i : {0U, 1U}) {
-      std::vector<store::StoredOccurrence>& known = copies[i].record.occurrences;
+      std::vector<core::StoredOccurrence>& known = copies[i].record.occurrences;
       known.insert(known.begin(), one_start(id, "failure:2", '2'));
     }
   }

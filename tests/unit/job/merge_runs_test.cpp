@@ -3,6 +3,7 @@
 #include <string>
 #include <vector>
 
+#include "store/token.h"
 #include "support/base/wall_time.h"
 #include "unit/job/job_copies.h"
 
@@ -30,7 +31,8 @@ store::HistoryEntry run_of(const std::string& id, std::int64_t began_ago,
 store::LockStatus lock_of(const std::string& id, std::int64_t since, const std::string& end = "") {
   store::LockStatus lock;
   lock.exists = true;
-  lock.token = id + std::string(24, '0') + ".1@old:7:" + std::to_string(since) + end;
+  lock.value =
+      store::parse_token(id + std::string(24, '0') + ".1@old:7:" + std::to_string(since) + end);
   return lock;
 }
 

@@ -16,6 +16,7 @@
 #include <string>
 #include <vector>
 
+#include "store/formats.h"
 #include "support/base/wall_time.h"
 #include "unit/job/job_copies.h"
 
@@ -32,7 +33,7 @@ struct StoredRun {
   /// Empty for a run with neither --schedule nor --once-for.
   std::string occurrence = {};
   /// Empty without --schedule, and for version 1.0.0.
-  store::StartDetails details = {};
+  core::StartDetails details = {};
   /// When it ends or its lease expires.
   std::int64_t end = 0;
   /// `running` if its host dies.
@@ -151,7 +152,7 @@ class StoredJob {
     store::OccurrenceRecord record{.marks = parsed_marks_};
     for (const Line& line : lines_) {
       if (line.starts.empty()) continue;
-      store::StoredOccurrence& occurrence = record.occurrences.emplace_back();
+      core::StoredOccurrence& occurrence = record.occurrences.emplace_back();
       occurrence.id = line.id;
       for (const Entry& entry : line.starts) {
         occurrence.starts.push_back(entry.start());
@@ -176,7 +177,7 @@ class StoredJob {
     bool is_success() const { return has_ended() && run->result == store::RunState::success; }
     const core::Start& start() const {
       if (cached) return *cached;
-      store::StartDetails details = run->details;
+      core::StartDetails details = run->details;
       if (has_ended() && !details.schedule.empty()) details.clock_offset = Seconds(run->skew);
       if (has_ended() && !run->is_old) details.took_ms = (run->end - run->start) * 1000;
       const char* name = state == State::running ? "running" : "cancelled";
@@ -254,7 +255,7 @@ class StoredJob {
     if (run.occurrence.empty()) return;
     if (run.details.schedule.empty()) return;
     for (const Entry& entry : starts_of(run.occurrence)) {
-      const store::StartDetails& stored = entry.run->details;
+      const core::StartDetails& stored = entry.run->details;
       if (!is_paused && stored.due == run.details.due && stored.schedule == run.details.schedule &&
           stored.zone == run.details.zone)
         return;

@@ -2,6 +2,7 @@
 
 #include <string>
 
+#include "store/formats.h"
 #include "store/history.h"
 #include "support/base/wall_time.h"
 

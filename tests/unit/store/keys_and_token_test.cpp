@@ -27,12 +27,35 @@ TEST_CASE("the key is prefix and name, byte for byte") {
   CHECK(make_lock_key("", LockName("/x")).value().get() == "/x");
 }
 
-TEST_CASE("a reservation is distinguished from a holder's token") {
-  CHECK(is_reservation(std::string(kRun) + ".0"));
-  const Holder holder{.host = "a", .pid = 1, .since = from_unix(1)};
-  CHECK_FALSE(is_reservation(make_token(kRun, core::Attempt(0), holder).get()));
-  CHECK_FALSE(is_reservation(std::string(kRun) + ".1"));
-  CHECK_FALSE(is_reservation("1.0"));
+TEST_CASE("each kind of token tells which run has the lock, and whether that may be running") {
+  using enum core::LockValue::Kind;
+  const std::string run = kRun;
+  const struct {
+    std::string token;
+    core::LockValue::Kind kind;
+    std::string run, host;
+    bool may_be_running;
+  } rows[] = {{run + ".1@web:7:100", running, run, "web", true},
+              {run + ".0@web:7:100", running, run, "web", true},
+              {run + ".1@web:7:100+", retained, run, "web", false},
+              {"break " + run + "@admin [bob: hung]:8:200", broken, run, "admin", true},
+              {run + ".0", reservation, run, "", false},
+              {"paused by admin [bob: ]:8:200", pause, "", "admin", false},
+              {run + ".1", foreign, "", "", false},
+              {"1.0", foreign, "", "", false},
+              {"break 1@admin:8:200", foreign, "", "", false},
+              {"break " + run + "@admin", foreign, "", "", false},
+              {"paused by admin", foreign, "", "", false}};
+  for (const auto& row : rows) {
+    CAPTURE(row.token);
+    const core::LockValue value = parse_token(row.token);
+    CHECK(value.kind == row.kind);
+    CHECK(value.run == row.run);
+    CHECK(value.origin.host == row.host);
+    CHECK(value.token == row.token);
+    CHECK(value.may_be_running(run.substr(0, 8)) == row.may_be_running);
+    CHECK_FALSE(value.may_be_running("another run"));
+  }
 }
 
 TEST_CASE("the fencing counter shares the lock's hash slot") {
@@ -141,23 +164,20 @@ TEST_CASE("a token encodes its holder") {
   const Token token =
       make_token(kRun, core::Attempt(7), {"web-07", 4242, from_unix(1'700'000'000)});
   CHECK(token.get() == kRun + ".7@web-07:4242:1700000000"s);
-  const auto holder = parse_holder(token.get());
-  REQUIRE(holder);
-  CHECK(holder->host == "web-07");
-  CHECK(holder->pid == 4242);
-  CHECK(holder->since == from_unix(1'700'000'000));
+  const core::Origin origin = parse_token(token.get()).origin;
+  CHECK(origin.host == "web-07");
+  CHECK(origin.pid == 4242);
+  CHECK(origin.since == from_unix(1'700'000'000));
 }
 
 TEST_CASE("any host name is accepted and made printable") {
-  const auto odd = parse_holder(kRun + ".1@a:b@c:1:2:3"s);
-  REQUIRE(odd);
-  CHECK(odd->host == "a:b@c:1");
-  CHECK(parse_holder(kRun + ".1@\x1b[2J\n:1:2"s)->host == "\\x1b[2J\\x0a");
-  CHECK(parse_holder(kRun + ".1@\0:1:2"s)->host == "\\x00");
-  CHECK(parse_holder(kRun + ".1@"s + std::string(5000, 'h') + ":1:2")->host.size() == 255);
+  CHECK(parse_token(kRun + ".1@a:b@c:1:2:3"s).origin.host == "a:b@c:1");
+  CHECK(parse_token(kRun + ".1@\x1b[2J\n:1:2"s).origin.host == "\\x1b[2J\\x0a");
+  CHECK(parse_token(kRun + ".1@\0:1:2"s).origin.host == "\\x00");
+  CHECK(parse_token(kRun + ".1@"s + std::string(5000, 'h') + ":1:2").origin.host.size() == 255);
 }
 
-TEST_CASE("malformed tokens and tokens of other clients have no holder") {
+TEST_CASE("malformed tokens and tokens of other clients are foreign") {
   const std::string run = kRun;
   for (const std::string& text : {""s,
                                   "x"s,
@@ -185,7 +205,7 @@ TEST_CASE("malformed tokens and tokens of other clients have no holder") {
                                   "b3BlbiBzZXNhbWUhISEhIQ=="s,
                                   "ADDED:2024-01-01@h:1:2"s}) {
     CAPTURE(text);
-    CHECK(!parse_holder(text));
+    CHECK(parse_token(text).kind == core::LockValue::Kind::foreign);
   }
 }
 

@@ -2,6 +2,7 @@
 
 #include <string>
 
+#include "store/formats.h"
 #include "store/keys.h"
 #include "store/occurrences.h"
 

@@ -10,11 +10,13 @@
 #include <vector>
 
 #include "base/text.h"
+#include "store/formats.h"
 #include "store/history.h"
 #include "store/keys.h"
 #include "store/lock_status.h"
 #include "store/occurrences.h"
 #include "store/pause.h"
+#include "store/token.h"
 #include "support/base/wall_time.h"
 #include "support/manual/document.h"
 
@@ -84,26 +86,24 @@ constexpr std::string_view kOccurrenceId = "2026-12-27T01:30";
 
 void check_token(const Example& example) {
   CHECK(example.key == job_key().get());
-  const std::optional<Holder> holder = parse_holder(example.without_newline());
-  REQUIRE(holder);
-  CHECK(holder->host == "web-01");
-  CHECK(holder->user == "alice");
-  CHECK(holder->note == "restore test");
-  CHECK(holder->pid == 32165);
-  CHECK(holder->since == from_unix(1798331868));
-  CHECK_FALSE(holder->finished);
-  CHECK(make_token("a43883113496fc6a362fdd75d5ab699d", core::Attempt(1), *holder).get() ==
+  const core::LockValue value = parse_token(example.without_newline());
+  CHECK(value.kind == core::LockValue::Kind::running);
+  CHECK(value.origin.host == "web-01");
+  CHECK(value.origin.user == "alice");
+  CHECK(value.origin.note == "restore test");
+  CHECK(value.origin.pid == 32165);
+  CHECK(value.origin.since == from_unix(1798331868));
+  CHECK(make_token("a43883113496fc6a362fdd75d5ab699d", core::Attempt(1), value.origin).get() ==
         example.without_newline());
 }
 
 void check_break(const Example& example) {
   CHECK(example.key == job_key().get());
-  const std::optional<Break> broken = parse_break(example.without_newline());
-  REQUIRE(broken);
-  CHECK(broken->run == "a43883113496fc6a362fdd75d5ab699d");
-  CHECK(broken->origin.user == "bob");
-  CHECK(format_break(*broken) == example.without_newline());
-  CHECK_FALSE(parse_holder(example.without_newline()));
+  const core::LockValue broken = parse_token(example.without_newline());
+  CHECK(broken.kind == core::LockValue::Kind::broken);
+  CHECK(broken.run == "a43883113496fc6a362fdd75d5ab699d");
+  CHECK(broken.origin.user == "bob");
+  CHECK(format_break(broken.run, broken.origin) == example.without_newline());
 }
 
 void check_counter(const Example& example) {
@@ -115,7 +115,8 @@ void check_counter(const Example& example) {
 void check_queue(const Example& example) {
   CHECK(example.key == waiters_key(job_key()));
   std::string_view entry = example.text;
-  CHECK(is_reservation(std::string(take_field(entry, " ")) + ".0"));
+  CHECK(parse_token(std::string(take_field(entry, " ")) + ".0").kind ==
+        core::LockValue::Kind::reservation);
   CHECK(entry == "1798331868674\n");
 }
 
@@ -164,11 +165,11 @@ void check_marks(const Marks& marks) {
   CHECK(marks.paused.value().paused_by.value().note == "upgrade");
   CHECK(marks.acknowledged == Acknowledgment{.failures = from_unix(1798331871),
                                              .misses = from_unix(1798331872),
-                                             .origin = Holder{.host = "web-03",
-                                                              .pid = 32360,
-                                                              .since = from_unix(1798331872),
-                                                              .user = "alice",
-                                                              .note = "ticket 4711"}});
+                                             .origin = core::Origin{.host = "web-03",
+                                                                    .pid = 32360,
+                                                                    .since = from_unix(1798331872),
+                                                                    .user = "alice",
+                                                                    .note = "ticket 4711"}});
   CHECK(marks.schedule.value().first_time == from_unix(1798331868));
   CHECK(marks.schedule.value().details.schedule == "30 1 * * 0");
 }
@@ -198,7 +199,7 @@ void check_notice(const Notice& notice) {
 void check_record(const Example& example) {
   CHECK(example.key == occurrence_key(job_key()));
   const OccurrenceRecord record = checked_record(example);
-  const StartDetails details = details_of(record.occurrences[0].starts[0]);
+  const core::StartDetails& details = record.occurrences[0].starts[0].details;
   CHECK(details.schedule == "30 1 * * *");
   CHECK(details.zone == "Europe/Berlin");
   CHECK(details.due == from_unix(1798331400));
@@ -214,7 +215,7 @@ void check_record(const Example& example) {
 void check_archive(const Example& example) {
   CHECK(example.key == archive_key(job_key(), kOccurrenceId));
   const OccurrenceRecord archive = checked_record(example);
-  CHECK(details_of(archive.occurrences[0].starts[0]).schedule.empty());
+  CHECK(archive.occurrences[0].starts[0].details.schedule.empty());
 }
 
 void check_pause_by_name(const Example& example) {
@@ -240,7 +241,7 @@ void check_pause_by_glob(const Example& example) {
   for (const auto& [glob, note] : {std::pair("b*", "freeze"), {"", "upgrade"}}) {
     CHECK(parse_integer<std::int64_t>(take_field(lines, " ")));
     CHECK(std::string(take_field(lines, " ")) == glob);
-    CHECK(parse_pause(take_field(lines, "\n")).value().note == note);
+    CHECK(parse_token(take_field(lines, "\n")).origin.note == note);
   }
   CHECK(lines.empty());
 }

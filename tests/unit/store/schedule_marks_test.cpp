@@ -1,6 +1,7 @@
 // The marks in an occurrence record.
 #include <doctest/doctest.h>
 
+#include "store/formats.h"
 #include "store/schedule_marks.h"
 #include "support/base/wall_time.h"
 

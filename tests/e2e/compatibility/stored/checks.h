@@ -230,7 +230,8 @@ inline const std::map<std::string, void (*)(Site&, int format)> kChecks{
     {"held_by_break",
      [](Site& s, int) {
        CHECK(s.json({"--status", "job"}, 75).at("break").at("note") == "hung");
-       CHECK(outcomes_of(s) == Args{"broken"});
+       CHECK(outcomes_of(s) == Args{"running"});
+       CHECK(s.json({"--history", "job"}).at("runs").at(0).contains("broken_by"));
        check_blocked_until(s, kBreak);
      }},
     {"slot_held", check_one_of_two_slots_held},

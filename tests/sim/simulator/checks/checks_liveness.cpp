@@ -43,7 +43,7 @@ void Checks::record_rejection(const Host& host, std::size_t server, const core::
   }
 
   const bool is_held = outcome.reply_code == core::ReplyCode::held;
-  const std::string& token = outcome.holder.token;
+  const std::string& token = outcome.holder.value.token;
   const bool has_same_key = is_held && std::exchange(run.servers[server].holder, token) == token;
   const bool is_error = outcome.reply_code == core::ReplyCode::unknown ||
                         outcome.reply_code == core::ReplyCode::failed;

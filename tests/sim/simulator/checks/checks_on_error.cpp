@@ -39,7 +39,7 @@ void Checks::record_attempt(const Host& host, const core::Request& request) {
 void Checks::record_vote(const Host& host, const core::Request& request,
                          const core::Outcome& outcome) {
   RunState& run = state_of(host);
-  if (!outcome.holder.token.empty()) {
+  if (!outcome.holder.value.token.empty()) {
     std::optional<TimePoint>& earliest = run.votes[host.attempt()].other_key_expires;
     earliest =
         std::min(earliest.value_or(TimePoint::never()), host.local() + outcome.holder.remaining);

@@ -1,15 +1,13 @@
-// The details of a start, which the occurrence record stores in the note of its token.
+// The details of a start: what the occurrence record stores about it besides its origin and result.
 #pragma once
 
 #include <cstdint>
 #include <optional>
 #include <string>
-#include <string_view>
 
 #include "base/wall_time.h"
-#include "core/requests.h"
 
-namespace redlock::store {
+namespace redlock::core {
 
 /// A start may lack its details, and an archived one always does.
 struct StartDetails {
@@ -28,15 +26,4 @@ struct StartDetails {
   int forwarded_signal = 0;
 };
 
-/// Replaces the note of `token` by `details`, as `HOST [NAME=VALUE;...]:PID:SINCE`.
-std::string with_details(const std::string& token, const StartDetails& details);
-/// The details in the token of a stored start. Unknown names are ignored.
-StartDetails details_of(const core::Start& start);
-/// Formats the details that --schedule determines. parse_details() reads any list of details.
-std::string format_schedule(const StartDetails& details);
-StartDetails parse_details(std::string_view text);
-
-/// When `start` began, by the clock of its host; kEpoch, which sorts first, if that is unknown.
-WallTime start_time(const core::Start& start);
-
-}  // namespace redlock::store
+}  // namespace redlock::core
