@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "base/wall_time.h"
 #include "cli/settings.h"
+#include "config/further_starts.h"
 #include "schedule/canonical_text.h"
 #include "schedule/day_fields.h"
 #include "schedule/occurrence.h"
@@ -50,6 +51,7 @@ void reject_posix_zone(const std::string& zone) {
 void reject_start_in_system_zone(const schedule::Expression& expression,
                                  const schedule::UtcOffset& zone,
                                  const schedule::Occurrence& current, WallTime now) {
+  // A later start need not be a mistake, so it is only skipped.
   constexpr Seconds kMaxStartDelay{60};
   if (now - current.due <= kMaxStartDelay) return;
   const Result<schedule::UtcOffset> system = schedule::time_zone(nullptr, nullptr);
@@ -100,8 +102,9 @@ void apply_schedule(Settings& settings, const std::string& text, config::GetEnv 
   }
 
   config::LockConfig& lock = settings.lock;
+  // A polled job is started at unscheduled times on purpose.
   const bool uses_tz = or_empty(cron_tz).empty() && get_env("TZ") != nullptr;
-  if (settings.action == config::Action::run && uses_tz && !lock.occurrence.may_poll())
+  if (settings.action == config::Action::run && uses_tz && !config::may_be_polled(lock))
     reject_start_in_system_zone(expression, zone, current, now);
 
   lock.occurrence.id = current.id;

@@ -10,6 +10,7 @@
 #include "base/text.h"
 #include "base/wall_time.h"
 #include "cli/settings.h"
+#include "config/further_starts.h"
 
 namespace redlock::cli {
 namespace {
@@ -37,7 +38,7 @@ bool is_valid_ttl(const Settings& settings, Duration ttl) {
 bool defaults_to_auto(const Settings& settings) {
   if (settings.min_uptime > Duration()) return false;
 
-  const bool has_retries = settings.schedule && settings.lock.occurrence.max_starts != 1;
+  const bool has_retries = settings.schedule && config::allows_retries(settings.lock);
   return !has_retries || settings.lock.occurrence.max_delay >= kLongRetryWindow;
 }
 

@@ -4,6 +4,7 @@
 
 #include "base/wall_time.h"
 #include "cli/settings.h"
+#include "config/further_starts.h"
 #include "schedule/occurrence.h"
 
 namespace redlock::cli {
@@ -30,7 +31,7 @@ core::WaitLimits scheduled_limits(const Settings& settings, core::WaitLimits lim
   // Do not wait if --on-error has a fallback. With several attempts, count from the scheduled time,
   // or polls would pile up during an outage, and then use all attempts at once.
   if (lock.on_error == config::OnError::fail && !settings.connect_timeout) {
-    const Duration until_begin = lock.occurrence.max_starts == 1 ? Duration() : until_due;
+    const Duration until_begin = config::allows_retries(lock) ? until_due : Duration();
     limits.outage = {until_begin + kScheduledOutageLimit, Source::schedule};
   }
 
@@ -47,7 +48,7 @@ core::WaitLimits scheduled_limits(const Settings& settings, core::WaitLimits lim
   const bool has_option =
       std::max(settings.wait_provenance, settings.nonblock_provenance) != Provenance::none;
   if (!has_option || lock.wait > Duration()) limits.expiry = useful;
-  limits.is_polled = lock.occurrence.has_max_delay && lock.wait == Duration();
+  limits.is_polled = config::relies_on_polls(lock);
 
   // Even healthy servers may need the default timeout to tell whether the occurrence is done.
   const WaitLimit least(core::kDefaultConnectTimeout, Source::none);

@@ -72,14 +72,12 @@ struct OccurrenceConfig {
   Duration max_delay = Duration::infinite();
   /// The schedule and the times of the occurrence; set only by --schedule.
   core::StartDetails details = {};
-  /// --max-delay is given, even as inf. That declares that the job is polled.
+  /// --max-delay is given, even as inf; see config/further_starts.h.
   bool has_max_delay = false;
   /// Set if now is a scheduled time for schedulers that accept either day field, but not cron(8).
   std::optional<schedule::EitherDayTime> either_day_time = {};
 
   bool exists() const { return !id.empty(); }
-  /// Whether the scheduler may start the job more often than it is due.
-  bool may_poll() const { return has_max_delay || max_starts != 1; }
   /// The time from `now` to the end of --max-delay; negative after that.
   Duration until_late(WallTimeMs now) const {
     return max_delay.is_infinite() ? max_delay : to_duration(details.due - now) + max_delay;

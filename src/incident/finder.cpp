@@ -12,6 +12,7 @@
 
 #include "base/duration.h"
 #include "base/wall_time.h"
+#include "config/further_starts.h"
 #include "core/incident.h"
 #include "core/start_details.h"
 #include "os/clock.h"
@@ -166,7 +167,7 @@ std::optional<Incident> IncidentFinder::paused_time(const core::Verdict& verdict
   // A notice about the occurrence itself suppresses the reports that it was blocked or late. Those
   // are new incidents if the pause ends in time for another start.
   const bool ends_in_time = now + lease_.last_held()->holder.remaining < lease_.late_at();
-  const bool may_start_again = occurrence_.has_max_delay && ends_in_time;
+  const bool may_start_again = config::is_polled(config_.lock) && ends_in_time;
   const store::Notice notice{.cause = "paused",
                              .subject = (may_start_again ? "paused:" : "") + occurrence_.id};
 
@@ -286,10 +287,8 @@ std::optional<Incident> IncidentFinder::early_success(const core::Verdict& verdi
 
 std::optional<Incident> IncidentFinder::either_day(const core::Verdict& verdict) const {
   const std::optional<schedule::EitherDayTime>& time = occurrence_.either_day_time;
-  // Do not report a job that polls, because it starts at unscheduled times on purpose. With -w,
-  // several attempts are meant for the waiting hosts and do not indicate polling.
-  const bool polls = occurrence_.may_poll() && config_.lock.wait == Duration();
-  if (!time || polls || !is_skipped(verdict)) return std::nullopt;
+  // A polled job starts at unscheduled times on purpose.
+  if (!time || config::may_rely_on_polls(config_.lock) || !is_skipped(verdict)) return std::nullopt;
 
   const std::string& schedule = occurrence_.details.schedule;
   return Incident{{Kind::dialect, "dialect:" + hash_of(schedule), time->id, schedule},
@@ -299,7 +298,8 @@ std::optional<Incident> IncidentFinder::either_day(const core::Verdict& verdict)
 
 std::optional<Incident> IncidentFinder::repeated_start(const core::Verdict& verdict) const {
   const std::string& schedule = occurrence_.details.schedule;
-  if (schedule.empty() || occurrence_.may_poll() || !is_preempted(verdict)) return std::nullopt;
+  if (schedule.empty() || config::may_be_polled(config_.lock) || !is_preempted(verdict))
+    return std::nullopt;
   // Ignores a run on a terminal, which was started by hand.
   if (::isatty(STDERR_FILENO) == 1) return std::nullopt;
 

@@ -7,6 +7,7 @@
 #include "base/duration.h"
 #include "base/printable.h"
 #include "base/wall_time.h"
+#include "config/further_starts.h"
 #include "os/clock.h"
 #include "os/identity.h"
 #include "render/holder_text.h"
@@ -93,8 +94,7 @@ std::string failed_text(const config::LockConfig& lock, const FailedAttempt& att
   if (attempt.allows_retry()) {
     details = fmt::format(" in attempt {}{}", attempt.number,
                           attempt.number > core::kMaxStarts ? " or later" : "");
-    const bool has_retry_option = lock.wait > Duration() || occurrence.has_max_delay;
-    if (!occurrence.details.schedule.empty() && !has_retry_option)
+    if (!occurrence.details.schedule.empty() && !config::has_means_of_retry(lock))
       details += "; a retry needs -w on another host, or a later start";
   } else if (!attempt.is_exhausted) {
     details += ", because --max-delay has passed";
