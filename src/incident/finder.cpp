@@ -1,7 +1,6 @@
 #include "incident/finder.h"
 
 #include <fmt/format.h>
-#include <fnmatch.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -59,15 +58,12 @@ bool is_skipped(const core::Verdict& verdict) {
          verdict.ending == core::Ending::exhausted || verdict.ending == core::Ending::late;
 }
 
-/// Whether runs may still request `id`. A scheduled time is in use until the next one is due, and a
-/// --once-for ID for kRecentAge after its start.
-bool is_in_use(const std::string& id, const core::Start& start) {
+/// Whether runs may still request the occurrence of `start`. A scheduled time is in use until the
+/// next one is due, and a --once-for ID for kRecentAge after its start.
+bool is_in_use(const core::Start& start) {
   const WallTime next_due = start.details.next_due;
   if (next_due != kEpoch) return os::wall_now() < next_due;
-
-  const bool is_scheduled_time =
-      ::fnmatch("2[0-9]*-[01]?-[0-3]?T[0-2]?:[0-5]*", id.c_str(), 0) == 0;
-  return !is_scheduled_time && start.began() > os::wall_now() - kRecentAge;
+  return start.began() > os::wall_now() - kRecentAge;
 }
 
 }  // namespace
@@ -317,9 +313,7 @@ std::optional<Incident> IncidentFinder::repeated_start(const core::Verdict& verd
 
 std::optional<Incident> IncidentFinder::eviction() const {
   const std::optional<core::StoredOccurrence>& evicted = evicted_;
-  const auto in_use = [&evicted](const core::Start& start) {
-    return start.counts() && is_in_use(evicted->id, start);
-  };
+  const auto in_use = [](const core::Start& start) { return start.counts() && is_in_use(start); };
   if (!evicted || std::ranges::none_of(evicted->starts, in_use)) return std::nullopt;
 
   return Incident{{.cause = "eviction"}, report::eviction_text(evicted->id)};

@@ -1,5 +1,6 @@
 // Only a job's own success or --acknowledge ends its alarm, whatever else runs under its lock.
 #include <doctest/doctest.h>
+#include <fmt/format.h>
 
 #include <cstdint>
 #include <string>
@@ -87,6 +88,42 @@ TEST_CASE("the record keeps the last scheduled success, however many deployments
   deploy_many(time);
   CHECK(time.history("job")["due"] == due);
   CHECK(nlohmann::json::parse(time.run({"--json", "--history"}).out)[0]["due"] == due);
+}
+
+TEST_CASE("IDs that only begin like a time do not revive an alarm that a make-up run has ended") {
+  for (const char* const suffix : {":00Z", "+01:00", "-build"}) {
+    CAPTURE(suffix);
+    RedisServer server;
+    VirtualTime time(server);
+    cron(time, "job", kEveryNight, 1);
+    time.advance_to(kHour);
+    CHECK_EXIT(time.run({"--once-for", "2030-01-07T02:30", "job", "true"}), exit_with(0));
+
+    time.advance_to(10 * kHour);
+    for (int minute = 0; minute < 70; ++minute) {
+      const std::string id =
+          fmt::format("2030-01-07T1{}:{:02}{}", minute / 60, minute % 60, suffix);
+      CHECK_EXIT(time.run({"--once-for", id, "job", "true"}), exit_with(0));
+    }
+    CHECK(time.history("job")["due"] == "2030-01-08T02:30:00Z");
+    CHECK_EXIT(time.run({"--history", "--overdue", "15m"}), exit_with(0));
+  }
+}
+
+TEST_CASE("the record keeps a make-up run for a repeated local time, whose ID has an offset") {
+  RedisServer server;
+  VirtualTime time(server);
+  // 2030-10-27T01:00:00Z, when it is 02:00 in Berlin for the second time.
+  const std::int64_t repeated_hour = 1'919'293'200 - VirtualTime::kStart;
+  time.advance_to(repeated_hour + 1);
+  Launch scheduled = time.launch({"--schedule", "*/30 2 27 10 *", "job", "true"});
+  CHECK_EXIT(scheduled.env("CRON_TZ", "Europe/Berlin").run(), exit_with(0));
+
+  time.advance_to(repeated_hour + 2 * kHour);
+  REQUIRE(time.history("job")["due"] == "2030-10-27T01:30:00Z");
+  CHECK_EXIT(time.run({"--once-for", "2030-10-27T02:30+01:00", "job", "true"}), exit_with(0));
+  deploy_many(time);
+  CHECK(time.history("job")["due"] == "2031-10-27T01:00:00Z");
 }
 
 TEST_CASE("an alarm names the --schedule, which shows that the time fields have moved") {

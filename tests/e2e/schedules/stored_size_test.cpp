@@ -105,7 +105,10 @@ TEST_CASE("an every-minute job keeps its last 1,000 times in 0.5 MB, and a run w
   for (std::int64_t minute = 0; minute < 25; ++minute) {
     time.advance_to(minute * VirtualTime::kMinute);
     const long long before = written();
-    CHECK(time.run({"--schedule", "* * * * *", "job", "--", "echo", "ran"}).out == "ran\n");
+    const ProcessResult result = time.run({"--schedule", "* * * * *", "job", "--", "echo", "ran"});
+    CHECK(result.out == "ran\n");
+    // The time that the archive has dropped is less than a day old, but no run requests it.
+    CHECK(result.err == "");
     CHECK(written() - before <= 18'000);
   }
 

@@ -65,7 +65,7 @@ local function write_archive(text)
 end
 
 -- Adds START to `stored`, a valid result of read_occurrence(), and writes it. Returns the error of
--- a failed SET, the line of an occurrence that was dropped and is now stored nowhere, or ''.
+-- a failed SET, the line of an occurrence that is now stored nowhere and may be in use, or ''.
 local function record_start(stored)
   stored.starts = merge_start(stored.starts, START)
 

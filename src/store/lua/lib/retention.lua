@@ -13,10 +13,14 @@ local MAX_ARCHIVED_IDS = 140
 
 local SCHEDULED = ' %[schedule=[^;]*;'
 local SCHEDULED_SUCCESS = '\tsuccess [^\t\n]* %[schedule='
--- With --once-for, a run can have the ID of a scheduled time.
-local SUCCESS_WITH_TIME = '\n%d+%-%d%d%-%d%dT%d%d:%d%d[^\n]*\tsuccess '
--- The rare ID of a repeated local time has an offset, and counts as another ID.
-local LINE_OF_TIME = '^%d+%-%d%d%-%d%dT%d%d:%d%dZ?\t'
+-- The form of a time, which an ID of --once-for can have too. A script cannot evaluate a schedule,
+-- so this is its only test.
+local TIME = '%d+%-%d%d%-%d%dT%d%d:%d%dZ?'
+local LINE_OF_TIME = '^' .. TIME .. '\t'
+local SUCCESS = '\t[^\n]*success %x+%.'
+local SUCCESS_WITH_TIME = '\n' .. TIME .. SUCCESS
+-- The rare ID of a repeated local time has an offset. An archive counts it as another ID.
+local SUCCESS_WITH_OFFSET = '\n' .. TIME .. '[%+%-]%d%d:%d%d' .. SUCCESS
 -- An archived line whose latest start is not `cancelled`, so that the history has listed its run.
 local STARTED_LINE = '^[^\t]*\tcancelled 0%.0@archived\t[^c]'
 
@@ -40,7 +44,8 @@ end
 -- Whether the due time depends on `line`, as the last one with a schedule or a scheduled success.
 -- `newer` has the lines before it.
 local function is_last_scheduled(line, newer)
-  for _, pattern in ipairs({SCHEDULED, SCHEDULED_SUCCESS, SUCCESS_WITH_TIME}) do
+  local patterns = {SCHEDULED, SCHEDULED_SUCCESS, SUCCESS_WITH_TIME, SUCCESS_WITH_OFFSET}
+  for _, pattern in ipairs(patterns) do
     if ('\n' .. line):find(pattern) and not newer:find(pattern) then return true end
   end
   return false
@@ -75,8 +80,9 @@ local function trim_record(lines)
 end
 
 -- Makes room for the first of `lines`, which is new in its archive, and was written by `start`.
--- Returns the lines to keep and the dropped one, or ''. A line only displaces the oldest one of its
--- own kind, so an archive that exceeds a limit keeps its size.
+-- A line only displaces the oldest one of its own kind, so an archive that exceeds a limit keeps
+-- its size. Returns the lines to keep, and the dropped one or ''. A dropped time is not returned:
+-- no run requests one that so many others have followed.
 local function trim_archive(lines, start)
   local function is_time(position) return lines:find(LINE_OF_TIME, position) ~= nil end
   local adds_time = is_time(1)
@@ -93,5 +99,6 @@ local function trim_archive(lines, start)
   local limit = adds_time and start:find(SCHEDULED) and MAX_ARCHIVED_TIMES or MAX_ARCHIVED_IDS
   if count <= limit then return lines, '' end
   local line_end = lines:find('\n', oldest, true)
-  return lines:sub(1, oldest - 1) .. lines:sub(line_end + 1), lines:sub(oldest, line_end)
+  local dropped = adds_time and '' or lines:sub(oldest, line_end)
+  return lines:sub(1, oldest - 1) .. lines:sub(line_end + 1), dropped
 end
