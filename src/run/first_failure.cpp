@@ -8,7 +8,7 @@
 #include "os/clock.h"
 #include "os/entropy.h"
 #include "os/identity.h"
-#include "run/lease_parameters.h"
+#include "run/parameters.h"
 #include "store/lease_scripts.h"
 #include "store/token.h"
 

@@ -4,8 +4,8 @@
 
 #include <optional>
 
+#include "run/process_context.h"
 #include "run/run_result.h"
-#include "run/runtime.h"
 
 namespace redlock::run {
 

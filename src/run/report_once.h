@@ -3,7 +3,7 @@
 #pragma once
 
 #include "incident/incident.h"
-#include "run/runtime.h"
+#include "run/process_context.h"
 
 namespace redlock::run {
 

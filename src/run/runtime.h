@@ -10,7 +10,6 @@
 #include <map>
 #include <memory>
 #include <optional>
-#include <span>
 #include <string>
 #include <vector>
 
@@ -21,7 +20,6 @@
 #include "core/run.h"
 #include "guard/controller.h"
 #include "incident/finder.h"
-#include "os/cgroup.h"
 #include "os/event_loop.h"
 #include "os/foreign_children.h"
 #include "os/signals.h"
@@ -29,24 +27,10 @@
 #include "redis/dns_and_password_lookups.h"
 #include "report/result_file.h"
 #include "report/run_logger.h"
+#include "run/process_context.h"
 #include "run/service_manager.h"
 
 namespace redlock::run {
-
-/// The state that the steps of a run share: what the process has inherited, and TLS and the cgroup.
-struct ProcessContext {
-  os::InheritedSignals signals;
-  /// The basis of COMMAND's environment; null-terminated.
-  char* const* environment = nullptr;
-  /// The memory of argv, which ps displays.
-  std::span<char> arguments;
-  /// nullptr if no server uses TLS.
-  std::unique_ptr<redis::Tls> tls = {};
-  /// nullptr if COMMAND has no cgroup of its own.
-  std::unique_ptr<os::Cgroup> cgroup = {};
-  /// COMMAND could not be executed before the wait, so it is checked again before its start.
-  bool rechecks_command = false;
-};
 
 class Runtime {
  public:
@@ -77,11 +61,9 @@ class Runtime {
   void feed_guard();
   void feed_termination_signals();
   void feed_signals();
-  bool command_received(const os::Signal& signal) const;
   TimePoint wakeup() const;
   void perform(const core::RunEffect& effect);
   void suspend_self(int signal);
-  std::vector<std::string> command_environment(const core::Spawn& effect);
   void spawn(const core::Spawn& effect);
   std::vector<pid_t> own_children() const;
   void record_foreign_children();
@@ -92,7 +74,6 @@ class Runtime {
   Log& log_;
   os::ForeignChildren foreign_children_;
   os::Terminal terminal_;
-  const bool shares_terminal_;
   os::EventLoop loop_;
   os::SignalReader inbox_;
   redis::ForkedLookups lookups_;
