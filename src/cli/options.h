@@ -31,9 +31,9 @@ struct UsageError {
 /// COMMAND. The command line overrides the environment, which overrides the configuration file;
 /// overridden values are not validated, and neither are presets that the action does not use. Only
 /// the first error is returned. `environment` has the format of environ(7), or is nullptr; it is
-/// only searched for unknown variables.
+/// only searched for unknown variables. `outer_ttl` is the TTL of an enclosing run, or zero.
 std::variant<config::Config, Information, UsageError> parse_options(
     const std::vector<std::string>& args, config::GetEnv get_env,
-    char* const* environment = nullptr);
+    char* const* environment = nullptr, Duration outer_ttl = {});
 
 }  // namespace redlock::cli

@@ -63,7 +63,7 @@ void reject_constant_id(const std::string& id);
 
 /// Sets the timing and the minimum uptime; the servers and the occurrence must be resolved. Calls
 /// fail() if the options do not fit into the TTL, and names a TTL into which they do.
-void resolve_timing(Settings& settings, config::GetEnv get_env);
+void resolve_timing(Settings& settings, Duration outer_ttl);
 
 /// The limits of a run that starts at `now`. The servers and the occurrence must be resolved.
 core::WaitLimits wait_limits(const Settings& settings, WallTimeMs now);

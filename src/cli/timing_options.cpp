@@ -2,12 +2,10 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <cstdint>
 #include <ranges>
 
 #include "base/assert.h"
 #include "base/duration.h"
-#include "base/text.h"
 #include "base/wall_time.h"
 #include "cli/settings.h"
 #include "config/further_starts.h"
@@ -43,14 +41,11 @@ bool defaults_to_auto(const Settings& settings) {
 }
 
 /// The TTL that `auto` selects on one server: by the schedule, or else that of an outer run.
-Duration auto_ttl(const Settings& settings, config::GetEnv get_env) {
+Duration auto_ttl(const Settings& settings, Duration outer_ttl) {
   const core::StartDetails& times = settings.lock.occurrence.details;
   if (settings.schedule) return core::auto_ttl_for(to_duration(times.next_due - times.due));
   if (settings.action != config::Action::run) return core::kDefaultTtl;
-
-  const auto outer_ms = parse_integer<std::uint32_t>(or_empty(get_env("REDLOCK_TTL_MS")));
-  return std::clamp(Duration::milliseconds(outer_ms.value_or(0)), core::kDefaultTtl,
-                    core::kMaxAutoTtl);
+  return std::clamp(outer_ttl, core::kDefaultTtl, core::kMaxAutoTtl);
 }
 
 /// Finds the shortest TTL, in whole seconds, that fits the other options; kMaxTtl must fit them.
@@ -103,14 +98,14 @@ void check_timing(const Settings& settings) {
 
 }  // namespace
 
-void resolve_timing(Settings& settings, config::GetEnv get_env) {
+void resolve_timing(Settings& settings, Duration outer_ttl) {
   config::LockConfig& lock = settings.lock;
   // Several servers tolerate a reboot anyway, and a longer TTL would raise the --min-uptime that
   // all jobs need.
   const bool is_auto = !settings.ttl && settings.servers.urls.size() == 1 &&
                        (settings.requests_auto_ttl || defaults_to_auto(settings));
   const core::Timing defaults =
-      is_auto ? core::Timing::for_auto_ttl(auto_ttl(settings, get_env))
+      is_auto ? core::Timing::for_auto_ttl(auto_ttl(settings, outer_ttl))
               : core::Timing::for_ttl(settings.ttl.value_or(core::kDefaultTtl));
   lock.timing = with_options(settings, defaults);
   if (is_auto && !settings.schedule)

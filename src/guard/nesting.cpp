@@ -57,10 +57,9 @@ bool is_part_of_job() {
 
 }  // namespace
 
-const char* get_env_without_stale_ttl(const char* name) {
-  const char* const value = config::get_process_env(name);
-  const bool is_outer_ttl = value != nullptr && std::string_view(name) == "REDLOCK_TTL_MS";
-  return is_outer_ttl && !is_part_of_job() ? nullptr : value;
+Duration outer_ttl(config::GetEnv get_env) {
+  const auto ms = parse_integer<std::uint32_t>(or_empty(get_env("REDLOCK_TTL_MS")));
+  return ms && is_part_of_job() ? Duration::milliseconds(*ms) : Duration();
 }
 
 std::vector<config::LeaseDetails> find_outer_leases(const config::LockConfig& lock,

@@ -12,9 +12,9 @@ namespace redlock::guard {
 std::vector<config::LeaseDetails> find_outer_leases(const config::LockConfig& lock,
                                                     config::GetEnv get_env);
 
-/// The environment for parsing the options: that of this process, but with REDLOCK_TTL_MS only if
-/// this process is part of an outer run's job. Daemons, at(1) and tmux keep the variable beyond it.
-const char* get_env_without_stale_ttl(const char* name);
+/// The TTL of the run to whose job this process belongs; zero if there is none. REDLOCK_TTL_MS
+/// alone does not show that, because daemons, at(1) and tmux keep the variable beyond the job.
+Duration outer_ttl(config::GetEnv get_env);
 
 /// The process name (at most 15 bytes) of a run that joins a lease. The outer run keeps its lease
 /// while it has a descendant with this name.

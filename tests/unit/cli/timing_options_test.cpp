@@ -12,17 +12,22 @@ namespace redlock::cli::timing_options {
 namespace {
 
 /// The lock settings of `args`, followed by a NAME and a COMMAND.
-config::LockConfig lock_of(Words args, Variables environment = {}) {
+config::LockConfig lock_of(Words args, Variables environment = {}, Duration outer_ttl = {}) {
   environment.emplace("CRON_TZ", "UTC");
   variables = environment;
   args.insert(args.end(), {"job", "true"});
-  const auto result = parse_options(args, fake_getenv);
+  const auto result = parse_options(args, fake_getenv, nullptr, outer_ttl);
   REQUIRE(std::holds_alternative<config::Config>(result));
   return std::get<config::Config>(result).lock;
 }
 
 std::int64_t ttl_seconds(const Words& args, const Variables& environment = {}) {
   return lock_of(args, environment).timing.ttl.ms() / 1000;
+}
+
+/// The same within a run whose TTL is `outer` seconds.
+std::int64_t nested_ttl_seconds(const Words& args, std::int64_t outer = 300) {
+  return lock_of(args, {}, Duration::seconds(outer)).timing.ttl.ms() / 1000;
 }
 
 TEST_CASE("--ttl auto gives a scheduled run half its interval, from 30 s to five minutes") {
@@ -117,7 +122,7 @@ TEST_CASE("auto is the default, and an explicit TTL keeps its meaning") {
 
 TEST_CASE("the default is 30 s with --min-uptime, which a longer lease would defeat") {
   CHECK(ttl_seconds({"--schedule", "@daily", "--min-uptime", "30s"}) == 30);
-  CHECK(ttl_seconds({"--min-uptime", "30s"}, {{"REDLOCK_TTL_MS", "300000"}}) == 30);
+  CHECK(nested_ttl_seconds({"--min-uptime", "30s"}) == 30);
   CHECK(ttl_seconds({"--schedule", "@daily", "--min-uptime", "0"}) == 300);
   CHECK(ttl_seconds({"--schedule", "@daily", "--min-uptime", "5m", "--ttl", "auto"}) == 300);
 }
@@ -141,18 +146,17 @@ TEST_CASE("the default is 30 s if --max-delay leaves a retry less than an hour")
 }
 
 TEST_CASE("a nested run takes the outer TTL, within the limits of auto") {
-  const std::pair<const char*, int> rows[] = {{"300000", 300},     {"90000", 90}, {"3600000", 300},
-                                              {"2592000000", 300}, {"2000", 30},  {"x", 30}};
+  const std::pair<int, int> rows[] = {{300, 300},       {90, 90}, {3600, 300},
+                                      {2'592'000, 300}, {2, 30},  {0, 30}};
   for (const auto& [outer, seconds] : rows)
-    CHECK_MESSAGE(ttl_seconds({}, {{"REDLOCK_TTL_MS", outer}}) == seconds, outer);
+    CHECK_MESSAGE(nested_ttl_seconds({}, outer) == seconds, outer);
 
-  const Variables nested{{"REDLOCK_TTL_MS", "300000"}};
-  CHECK(lock_of({}, nested).timing.renew_interval == Duration::seconds(10));
-  CHECK(ttl_seconds({"--ttl", "auto"}, nested) == 300);
-  CHECK(ttl_seconds({"--once-for", "1"}, nested) == 300);
-  CHECK(ttl_seconds({"--ttl", "10s"}, nested) == 10);
-  CHECK(ttl_seconds({"--schedule", "*/2 * * * *"}, nested) == 60);
-  CHECK(ttl_seconds({"-r", "redis://a", "-r", "redis://b", "-r", "redis://c"}, nested) == 30);
+  CHECK(lock_of({}, {}, Duration::seconds(300)).timing.renew_interval == Duration::seconds(10));
+  CHECK(nested_ttl_seconds({"--ttl", "auto"}) == 300);
+  CHECK(nested_ttl_seconds({"--once-for", "1"}) == 300);
+  CHECK(nested_ttl_seconds({"--ttl", "10s"}) == 10);
+  CHECK(nested_ttl_seconds({"--schedule", "*/2 * * * *"}) == 60);
+  CHECK(nested_ttl_seconds({"-r", "redis://a", "-r", "redis://b", "-r", "redis://c"}) == 30);
 }
 
 }  // namespace

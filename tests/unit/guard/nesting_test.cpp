@@ -93,5 +93,12 @@ TEST_CASE("a joined run renews every 10 s under any long lease") {
   CHECK(interval() == Duration::seconds(10));
 }
 
+TEST_CASE("there is no outer TTL without a number in REDLOCK_TTL_MS") {
+  for (const char* const value : {"", "x", "-1", "1e4"}) {
+    cli::variables = {{"REDLOCK_TTL_MS", value}};
+    CHECK(outer_ttl(cli::fake_getenv) == Duration());
+  }
+}
+
 }  // namespace
 }  // namespace redlock::guard
