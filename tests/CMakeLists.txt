@@ -55,7 +55,7 @@ endfunction()
 rr_compile_together(locking e2e/admin e2e/locking e2e/outages e2e/processes)
 rr_compile_together(manual e2e/cli e2e/harness e2e/manual e2e/monitoring)
 rr_compile_together(servers e2e/compatibility e2e/schedules e2e/servers)
-rr_compile_together(jobs unit/base unit/check unit/cli unit/config unit/job unit/render unit/report unit/schedule unit/store)
+rr_compile_together(jobs unit/base unit/check unit/cli unit/config unit/incident unit/job unit/render unit/report unit/schedule unit/store)
 rr_compile_together(runs unit/client unit/core unit/guard unit/os unit/redis unit/run)
 rr_compile_together(sim sim/harness sim/locking sim/outages sim/schedules)
 

@@ -1,26 +1,22 @@
 #include "incident/finder.h"
 
 #include <fmt/format.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <chrono>
+#include <optional>
 #include <string_view>
 #include <utility>
-#include <variant>
+#include <vector>
 
 #include "base/duration.h"
 #include "base/wall_time.h"
 #include "config/further_starts.h"
 #include "core/incident.h"
-#include "core/start_details.h"
-#include "os/clock.h"
-#include "os/identity.h"
 #include "render/occurrence_text.h"
 #include "report/incident_text.h"
 #include "schedule/syntax.h"
 #include "store/history.h"
-#include "store/occurrences.h"
 #include "store/token.h"
 
 namespace redlock::incident {
@@ -33,6 +29,8 @@ using Kind = store::Notice::Kind;
 /// once in a quiet period.
 constexpr const char* kSkipCause = "skipped";
 
+/// A smaller difference between two clocks is not reported.
+constexpr Seconds kMaxClockOffset{60};
 constexpr Seconds kHour = std::chrono::hours(1);
 constexpr Seconds kRecentAge = std::chrono::days(1);
 /// A pause that skips a scheduled time is reported if the next one is more than this much later.
@@ -60,63 +58,17 @@ bool is_skipped(const core::Verdict& verdict) {
 
 /// Whether runs may still request the occurrence of `start`. A scheduled time is in use until the
 /// next one is due, and a --once-for ID for kRecentAge after its start.
-bool is_in_use(const core::Start& start) {
+bool is_in_use(const core::Start& start, WallTime now) {
   const WallTime next_due = start.details.next_due;
-  if (next_due != kEpoch) return os::wall_now() < next_due;
-  return start.began() > os::wall_now() - kRecentAge;
+  if (next_due != kEpoch) return now < next_due;
+  return start.began() > now - kRecentAge;
 }
 
-}  // namespace
-
-void IncidentFinder::on_input(const core::RunInput& input) {
-  const auto* const reply = std::get_if<core::ServerReply>(&input);
-  if (reply == nullptr) return;
-  if (!occurrence_.details.schedule.empty()) clocks_.on_reply(*reply, os::wall_now());
-  if (reply->outcome.diagnostics.evicted) evicted_ = reply->outcome.diagnostics.evicted;
-  if (const auto& run = reply->outcome.previous_run; run && run->has_survivors)
-    run_with_survivors_ = run;
-}
-
-void IncidentFinder::on_effect(const core::RunEffect& effect) {
-  if (const auto* send = std::get_if<core::Send>(&effect)) {
-    clocks_.on_request(*send, os::wall_now());
-    if (send->request.reads_starts && !send->request.reads_only) began_in_time_ = true;
-  }
-
-  if (std::holds_alternative<core::Granted>(effect)) granted_ = true;
-}
-
-Incidents IncidentFinder::find(const core::Verdict& verdict, TimePoint now) const {
-  Incidents found{.run = lease_.config().id};
-  std::vector<std::optional<Incident>> incidents{paused(verdict, now)};
-  if (occurrence_.exists()) {
-    // Report only the most specific of the three incidents that can explain one skipped start.
-    std::optional<Incident> mismatch = other_schedule(verdict);
-    if (!mismatch) mismatch = either_day(verdict);
-    if (!mismatch) mismatch = repeated_start(verdict);
-    incidents.insert(incidents.end(),
-                     {blocked(verdict, now), mismatch, unfinished(verdict), wrong_clock(verdict),
-                      paused_time(verdict, now), late(verdict), eviction(), failed(verdict, now)});
-  }
-
-  for (std::optional<Incident>& incident : incidents) {
-    if (!incident) continue;
-    incident->notice.host = os::host_name();
-    incident->notice.time = os::wall_now();
-    found.all.push_back(std::move(*incident));
-  }
-
-  // Let the servers vote on who reports only after a routine result (one that -q hides). Any other
-  // result is printed anyway, and may be due to an outage, in which case the vote would fail too.
-  if (core::is_routine(verdict)) found.servers = responsive_servers(now);
-  return found;
-}
-
-std::vector<std::size_t> IncidentFinder::responsive_servers(TimePoint now) const {
+std::vector<std::size_t> responsive_servers(const EndedRun& run) {
   std::vector<std::size_t> servers;
-  for (std::size_t i = 0; i < lease_.config().servers; ++i) {
-    const core::ServerReport& report = lease_.report(ServerIndex(i));
-    const bool silent = report.awaiting_since + lease_.config().timing.node_timeout <= now;
+  for (std::size_t i = 0; i < run.lease.config().servers; ++i) {
+    const core::ServerReport& report = run.lease.report(ServerIndex(i));
+    const bool silent = report.awaiting_since + run.lease.config().timing.node_timeout <= run.now;
     const bool has_error = !report.reason.empty() || !report.previous_reason.empty();
     const bool failing = has_error && !report.awaiting_since.is_never();
     if (!silent && !failing) servers.push_back(i);
@@ -124,17 +76,19 @@ std::vector<std::size_t> IncidentFinder::responsive_servers(TimePoint now) const
   return servers;
 }
 
-std::optional<Incident> IncidentFinder::blocked(const core::Verdict& verdict, TimePoint now) const {
-  if (!began_in_time_ || !core::is_dropped(lease_, verdict)) return std::nullopt;
+std::optional<Incident> blocked(const EndedRun& run) {
+  const config::OccurrenceConfig& occurrence = run.config.lock.occurrence;
+  if (!run.observed.began_in_time || !core::is_dropped(run.lease, run.verdict)) return std::nullopt;
 
-  const core::KeyHolder& holder = lease_.last_held()->holder;
-  const bool has_survivors = holder.is_running && !holder.is_broken && run_with_survivors_ &&
-                             holder.id.starts_with(run_with_survivors_->id);
+  const core::KeyHolder& holder = run.lease.last_held()->holder;
+  const std::optional<core::PastRun>& killed_run = run.observed.run_with_survivors;
+  const bool has_survivors =
+      holder.is_running && !holder.is_broken && killed_run && holder.id.starts_with(killed_run->id);
 
   Incident incident{
-      {.kind = Kind::held, .cause = kSkipCause, .subject = occurrence_.id, .holder = holder.value},
-      has_survivors ? report::survivors_text(occurrence_, *run_with_survivors_, holder.remaining)
-                    : report::blocked_text(config_, lease_, now)};
+      {.kind = Kind::held, .cause = kSkipCause, .subject = occurrence.id, .holder = holder.value},
+      has_survivors ? report::survivors_text(occurrence, *killed_run, holder.remaining)
+                    : report::blocked_text(run.config, run.lease, run.now)};
   if (holder.value.has_acquired()) incident.blocking_run = holder.id;
   return incident;
 }
@@ -142,93 +96,102 @@ std::optional<Incident> IncidentFinder::blocked(const core::Verdict& verdict, Ti
 /// Reports a pause to a caller that depends on the work, unless a scheduled time will follow.
 /// Without -q, RunLogger has printed it already. Only a repetition of the same request during
 /// the same pause, as by cron, is limited by the quiet period.
-std::optional<Incident> IncidentFinder::paused(const core::Verdict& verdict, TimePoint now) const {
-  if (verdict.ending != core::Ending::paused || !lease_.last_held()) return std::nullopt;
-  const bool is_needed = occurrence_.exists() || config_.lock.wait > Duration();
-  const bool is_routine = config_.output.held_code == 0 || !occurrence_.details.schedule.empty();
-  if (!is_needed || is_routine || config_.output.log_level != LogLevel::error) return std::nullopt;
+std::optional<Incident> paused(const EndedRun& run) {
+  const config::OccurrenceConfig& occurrence = run.config.lock.occurrence;
+  if (run.verdict.ending != core::Ending::paused || !run.lease.last_held()) return std::nullopt;
+  const bool is_needed = occurrence.exists() || run.config.lock.wait > Duration();
+  const bool is_routine = run.config.output.held_code == 0 || !occurrence.details.schedule.empty();
+  if (!is_needed || is_routine || !run.is_quiet) return std::nullopt;
 
-  const std::string request = fmt::format("{} {} {}", lease_.last_held()->holder.value.token,
-                                          occurrence_.id, config_.lock.wait.ms());
+  const std::string request = fmt::format("{} {} {}", run.lease.last_held()->holder.value.token,
+                                          occurrence.id, run.config.lock.wait.ms());
   return Incident{{.cause = "paused:" + hash_of(request)},
-                  report::paused_text(config_.lock, lease_, now)};
+                  report::paused_text(run.config.lock, run.lease, run.now)};
 }
 
 /// Reports that a pause has stopped a rare job. It is unknown whether a later start will make up
 /// for that, because a line with --max-delay need not be polled.
-std::optional<Incident> IncidentFinder::paused_time(const core::Verdict& verdict,
-                                                    TimePoint now) const {
-  if (verdict.ending != core::Ending::paused || !lease_.last_held()) return std::nullopt;
+std::optional<Incident> paused_time(const EndedRun& run) {
+  const config::OccurrenceConfig& occurrence = run.config.lock.occurrence;
+  if (run.verdict.ending != core::Ending::paused || !run.lease.last_held()) return std::nullopt;
 
   // A notice about the occurrence itself suppresses the reports that it was blocked or late. Those
   // are new incidents if the pause ends in time for another start.
-  const bool ends_in_time = now + lease_.last_held()->holder.remaining < lease_.late_at();
-  const bool may_start_again = config::is_polled(config_.lock) && ends_in_time;
+  const bool ends_in_time = run.now + run.lease.last_held()->holder.remaining < run.lease.late_at();
+  const bool may_start_again = config::is_polled(run.config.lock) && ends_in_time;
   const store::Notice notice{.cause = "paused",
-                             .subject = (may_start_again ? "paused:" : "") + occurrence_.id};
+                             .subject = (may_start_again ? "paused:" : "") + occurrence.id};
 
-  const core::StartDetails& times = occurrence_.details;
+  const core::StartDetails& times = occurrence.details;
   const bool is_rare = times.next_due - times.due > kRareInterval;
-  if (is_rare && lease_.other_starts().empty())
-    return Incident{notice, report::paused_time_text(config_.lock, lease_, now)};
+  if (is_rare && run.lease.other_starts().empty())
+    return Incident{notice, report::paused_time_text(run.config.lock, run.lease, run.now)};
 
   // Stores a notice without a message, so that later runs do not report the occurrence as late.
-  if (lease_.is_late()) return Incident{notice, ""};
+  if (run.lease.is_late()) return Incident{notice, ""};
   return std::nullopt;
 }
 
-std::optional<Incident> IncidentFinder::late(const core::Verdict& verdict) const {
-  if (!lease_.is_late()) return std::nullopt;
-  const bool held = !began_in_time_ && core::is_dropped(lease_, verdict);
-  if (verdict.ending != core::Ending::late && !held) return std::nullopt;
+std::optional<Incident> late(const EndedRun& run) {
+  const config::OccurrenceConfig& occurrence = run.config.lock.occurrence;
+  if (!run.lease.is_late()) return std::nullopt;
+  const bool held = !run.observed.began_in_time && core::is_dropped(run.lease, run.verdict);
+  if (run.verdict.ending != core::Ending::late && !held) return std::nullopt;
 
-  return Incident{{Kind::late, kSkipCause, occurrence_.id, format_duration(occurrence_.max_delay)},
-                  report::late_text(occurrence_, lease_.other_starts().size())};
+  return Incident{{Kind::late, kSkipCause, occurrence.id, format_duration(occurrence.max_delay)},
+                  report::late_text(occurrence, run.lease.other_starts().size(), run.wall_now)};
 }
 
-std::optional<Incident> IncidentFinder::failed(const core::Verdict& verdict, TimePoint now) const {
-  const bool has_failed = verdict.ending == core::Ending::command_exited && !verdict.is_success();
-  if (!granted_ || !has_failed || !core::is_routine(verdict)) return std::nullopt;
+std::optional<Incident> failed(const EndedRun& run) {
+  const config::OccurrenceConfig& occurrence = run.config.lock.occurrence;
+  const bool has_failed =
+      run.verdict.ending == core::Ending::command_exited && !run.verdict.is_success();
+  if (!run.observed.was_granted || !has_failed || !core::is_routine(run.verdict))
+    return std::nullopt;
 
-  const std::size_t number = lease_.other_starts().size() + 1;
+  const std::size_t number = run.lease.other_starts().size() + 1;
   const FailedAttempt attempt{
       .number = number,
-      .status = verdict.value,
-      .is_exhausted = occurrence_.max_starts != 0 && number >= occurrence_.max_starts,
-      .is_late = now >= lease_.late_at()};
-  return Incident{{.cause = cause_of_failure(occurrence_, attempt)},
-                  report::failed_text(config_.lock, attempt)};
+      .status = run.verdict.value,
+      .is_exhausted = occurrence.max_starts != 0 && number >= occurrence.max_starts,
+      .is_late = run.now >= run.lease.late_at()};
+  return Incident{{.cause = cause_of_failure(occurrence, attempt)},
+                  report::failed_text(run.config.lock, attempt)};
 }
 
-bool IncidentFinder::is_preempted(const core::Verdict& verdict) const {
-  const bool held = verdict.ending == core::Ending::held && lease_.is_held_for_occurrence();
-  return (held || is_skipped(verdict)) && !lease_.other_starts().empty();
+/// Whether the run is skipped because its occurrence already has a start.
+bool is_preempted(const EndedRun& run) {
+  const bool held = run.verdict.ending == core::Ending::held && run.lease.is_held_for_occurrence();
+  return (held || is_skipped(run.verdict)) && !run.lease.other_starts().empty();
 }
 
-std::optional<Incident> IncidentFinder::other_schedule(const core::Verdict& verdict) const {
-  if (!is_preempted(verdict)) return std::nullopt;
+std::optional<Incident> other_schedule(const EndedRun& run) {
+  const config::OccurrenceConfig& occurrence = run.config.lock.occurrence;
+  if (!is_preempted(run)) return std::nullopt;
 
-  const core::Starts starts = lease_.other_starts();
+  const core::Starts starts = run.lease.other_starts();
   // Compare our schedule with that of the first start, which is the successful one, if any.
   const std::string other = starts.front().details.schedule;
-  const std::string& own = occurrence_.details.schedule;
+  const std::string& own = occurrence.details.schedule;
   if (schedule::compare_schedules(own, other) != schedule::Comparison::different_times)
     return std::nullopt;
 
-  return Incident{{Kind::other_schedule, "schedule:" + hash_of(own), occurrence_.id, other},
-                  report::other_schedule_text(occurrence_, starts.front()),
+  return Incident{{Kind::other_schedule, "schedule:" + hash_of(own), occurrence.id, other},
+                  report::other_schedule_text(occurrence, starts.front()),
                   store::OncePer::subject_and_cause};
 }
 
 /// Finds an earlier run without a result, unless this run got the lock: AcquireLogger reports it.
-std::optional<Incident> IncidentFinder::unfinished(const core::Verdict& verdict) const {
+std::optional<Incident> unfinished(const EndedRun& run) {
   Incident incident;
-  if (const std::optional<core::Start> last = core::unfinished_last_attempt(lease_, verdict)) {
+  if (const std::optional<core::Start> last =
+          core::unfinished_last_attempt(run.lease, run.verdict)) {
     incident.unfinished_run = store::history_id(last->run);
-    incident.message = render::exhausted_text(config_.lock, lease_.other_starts());
-  } else if (const auto run = lease_.unfinished_run(); run && is_skipped(verdict) && !granted_) {
-    incident.unfinished_run = run->id;
-    incident.message = render::unfinished_text(run->origin);
+    incident.message = render::exhausted_text(run.config.lock, run.lease.other_starts());
+  } else if (const auto past = run.lease.unfinished_run();
+             past && is_skipped(run.verdict) && !run.observed.was_granted) {
+    incident.unfinished_run = past->id;
+    incident.message = render::unfinished_text(past->origin);
   } else {
     return std::nullopt;
   }
@@ -238,30 +201,14 @@ std::optional<Incident> IncidentFinder::unfinished(const core::Verdict& verdict)
   return incident;
 }
 
-std::optional<Incident> IncidentFinder::wrong_clock(const core::Verdict& verdict) const {
-  const std::optional<Seconds> offset = clocks_.server_offset();
-  if (offset && std::chrono::abs(*offset) > kMaxClockOffset) {
-    // Put the offset in hours into the cause, so that a wrong server is reported by only one host.
-    return Incident{{.cause = fmt::format("clock:{}", (*offset + kHour / 3) / kHour)},
-                    report::server_clock_text(*offset)};
-  }
-
-  if (std::optional<Incident> early = early_success(verdict)) return early;
-
-  const std::optional<ClockCheck::Peer>& peer = clocks_.peer();
-  // Tolerates one more TTL, because a retried release makes a run appear up to that much later.
-  const Seconds tolerance = kMaxClockOffset + whole_seconds(config_.lock.timing.ttl);
-  if (offset || !peer || std::chrono::abs(peer->offset) <= tolerance) return std::nullopt;
-  return Incident{{.cause = "clock"}, report::peer_clock_text(peer->run, peer->offset)};
-}
-
-std::optional<Incident> IncidentFinder::early_success(const core::Verdict& verdict) const {
-  if (verdict.ending != core::Ending::already_done || !lease_.result()) return std::nullopt;
-  const core::Start& success = *lease_.result();
+std::optional<Incident> early_success(const EndedRun& run) {
+  const config::OccurrenceConfig& occurrence = run.config.lock.occurrence;
+  if (run.verdict.ending != core::Ending::already_done || !run.lease.result()) return std::nullopt;
+  const core::Start& success = *run.lease.result();
 
   const std::optional<Seconds> theirs = success.details.clock_offset;
-  const std::optional<Seconds> ours = clocks_.server_offset();
-  const std::optional<ClockCheck::Peer>& peer = clocks_.peer();
+  const std::optional<Seconds> ours = run.observed.clocks.server_offset();
+  const std::optional<ClockCheck::Peer>& peer = run.observed.clocks.peer();
   Seconds ahead{0};
   if (theirs && ours) {
     ahead = *theirs - *ours;
@@ -271,52 +218,101 @@ std::optional<Incident> IncidentFinder::early_success(const core::Verdict& verdi
 
   // Report only if the clock was ahead and the start early: another time zone also starts early.
   const WallTime started = success.began() - ahead;
-  if (ahead <= kMaxClockOffset || started >= occurrence_.details.due - kMaxClockOffset)
+  if (ahead <= kMaxClockOffset || started >= occurrence.details.due - kMaxClockOffset)
     return std::nullopt;
 
   return Incident{{.kind = Kind::wrong_clock,
                    .cause = "early",
-                   .subject = occurrence_.id,
+                   .subject = occurrence.id,
                    .holder = store::lock_value_of(success)},
-                  report::early_success_text(config_.lock, success, started, ahead)};
+                  report::early_success_text(run.config.lock, success, started, ahead)};
 }
 
-std::optional<Incident> IncidentFinder::either_day(const core::Verdict& verdict) const {
-  const std::optional<schedule::EitherDayTime>& time = occurrence_.either_day_time;
-  // A polled job starts at unscheduled times on purpose.
-  if (!time || config::may_rely_on_polls(config_.lock) || !is_skipped(verdict)) return std::nullopt;
+std::optional<Incident> wrong_clock(const EndedRun& run) {
+  const std::optional<Seconds> offset = run.observed.clocks.server_offset();
+  if (offset && std::chrono::abs(*offset) > kMaxClockOffset) {
+    // Put the offset in hours into the cause, so that a wrong server is reported by only one host.
+    return Incident{{.cause = fmt::format("clock:{}", (*offset + kHour / 3) / kHour)},
+                    report::server_clock_text(*offset)};
+  }
 
-  const std::string& schedule = occurrence_.details.schedule;
+  if (std::optional<Incident> early = early_success(run)) return early;
+
+  const std::optional<ClockCheck::Peer>& peer = run.observed.clocks.peer();
+  // Tolerates one more TTL, because a retried release makes a run appear up to that much later.
+  const Seconds tolerance = kMaxClockOffset + whole_seconds(run.config.lock.timing.ttl);
+  if (offset || !peer || std::chrono::abs(peer->offset) <= tolerance) return std::nullopt;
+  return Incident{{.cause = "clock"}, report::peer_clock_text(peer->run, peer->offset)};
+}
+
+std::optional<Incident> either_day(const EndedRun& run) {
+  const config::OccurrenceConfig& occurrence = run.config.lock.occurrence;
+  const std::optional<schedule::EitherDayTime>& time = occurrence.either_day_time;
+  // A polled job starts at unscheduled times on purpose.
+  if (!time || config::may_rely_on_polls(run.config.lock) || !is_skipped(run.verdict))
+    return std::nullopt;
+
+  const std::string& schedule = occurrence.details.schedule;
   return Incident{{Kind::dialect, "dialect:" + hash_of(schedule), time->id, schedule},
                   report::either_day_text(schedule, *time),
                   store::OncePer::subject_and_cause};
 }
 
-std::optional<Incident> IncidentFinder::repeated_start(const core::Verdict& verdict) const {
-  const std::string& schedule = occurrence_.details.schedule;
-  if (schedule.empty() || config::may_be_polled(config_.lock) || !is_preempted(verdict))
+std::optional<Incident> repeated_start(const EndedRun& run) {
+  const config::OccurrenceConfig& occurrence = run.config.lock.occurrence;
+  const std::string& schedule = occurrence.details.schedule;
+  if (schedule.empty() || config::may_be_polled(run.config.lock) || !is_preempted(run))
     return std::nullopt;
   // Ignores a run on a terminal, which was started by hand.
-  if (::isatty(STDERR_FILENO) == 1) return std::nullopt;
+  if (run.is_on_terminal) return std::nullopt;
 
-  const std::string host = store::as_stored({.host = os::host_name(), .pid = 1}).host;
-  const core::Starts starts = lease_.other_starts();
+  const std::string host = store::as_stored({.host = run.host, .pid = 1}).host;
+  const core::Starts starts = run.lease.other_starts();
   const auto own = std::ranges::find_if(starts, [&host](const core::Start& start) {
     return start.origin && start.origin->host == host;
   });
   if (own == starts.end()) return std::nullopt;
 
-  return Incident{{Kind::repeated_start, "repeat:" + hash_of(schedule), occurrence_.id, schedule},
-                  report::repeated_start_text(occurrence_.id, *own),
+  return Incident{{Kind::repeated_start, "repeat:" + hash_of(schedule), occurrence.id, schedule},
+                  report::repeated_start_text(occurrence.id, *own, run.host),
                   store::OncePer::subject_and_cause};
 }
 
-std::optional<Incident> IncidentFinder::eviction() const {
-  const std::optional<core::StoredOccurrence>& evicted = evicted_;
-  const auto in_use = [](const core::Start& start) { return start.counts() && is_in_use(start); };
+std::optional<Incident> eviction(const EndedRun& run) {
+  const std::optional<core::StoredOccurrence>& evicted = run.observed.evicted;
+  const auto in_use = [&run](const core::Start& start) {
+    return start.counts() && is_in_use(start, run.wall_now);
+  };
   if (!evicted || std::ranges::none_of(evicted->starts, in_use)) return std::nullopt;
 
   return Incident{{.cause = "eviction"}, report::eviction_text(evicted->id)};
+}
+
+}  // namespace
+
+Incidents find_incidents(const EndedRun& run) {
+  Incidents found{.run = run.lease.config().id};
+  std::vector<std::optional<Incident>> incidents{paused(run)};
+  if (run.config.lock.occurrence.exists()) {
+    // Report only the most specific of the three incidents that can explain one skipped start.
+    std::optional<Incident> mismatch = other_schedule(run);
+    if (!mismatch) mismatch = either_day(run);
+    if (!mismatch) mismatch = repeated_start(run);
+    incidents.insert(incidents.end(), {blocked(run), mismatch, unfinished(run), wrong_clock(run),
+                                       paused_time(run), late(run), eviction(run), failed(run)});
+  }
+
+  for (std::optional<Incident>& incident : incidents) {
+    if (!incident) continue;
+    incident->notice.host = run.host;
+    incident->notice.time = run.wall_now;
+    found.all.push_back(std::move(*incident));
+  }
+
+  // Let the servers vote on who reports only after a routine result (one that -q hides). Any other
+  // result is printed anyway, and may be due to an outage, in which case the vote would fail too.
+  if (core::is_routine(run.verdict)) found.servers = responsive_servers(run);
+  return found;
 }
 
 }  // namespace redlock::incident

@@ -8,8 +8,6 @@
 #include "base/printable.h"
 #include "base/wall_time.h"
 #include "config/further_starts.h"
-#include "os/clock.h"
-#include "os/identity.h"
 #include "render/holder_text.h"
 #include "render/occurrence_text.h"
 
@@ -77,9 +75,10 @@ std::string paused_time_text(const config::LockConfig& lock, const core::Lease& 
       render::holder_text(lease, lock.slot_keys, now));
 }
 
-std::string late_text(const config::OccurrenceConfig& occurrence, std::size_t starts) {
+std::string late_text(const config::OccurrenceConfig& occurrence, std::size_t starts,
+                      WallTime now) {
   const std::string subject = starts == 0 ? "it" : fmt::format("attempt {}", starts + 1);
-  const Duration delay = to_duration(os::wall_now() - occurrence.details.due);
+  const Duration delay = to_duration(now - occurrence.details.due);
 
   const std::string reason = fmt::format(
       "{} did not start within {} (--max-delay) of the scheduled time, which was {} "
@@ -123,13 +122,14 @@ std::string either_day_text(std::string_view schedule, const schedule::EitherDay
       local_time(time.due), schedule, time.portable_text);
 }
 
-std::string repeated_start_text(std::string_view id, const core::Start& start) {
+std::string repeated_start_text(std::string_view id, const core::Start& start,
+                                std::string_view host) {
   return fmt::format(
       "repeated start skipped: this host already started {} at {}; unless this run is "
       "manual, the crontab or timer has more times than --schedule, two jobs share "
       "this NAME, or two hosts have the name '{}'; if the extra starts are intended "
       "(polling), add --max-delay inf",
-      render::occurrence_name(id), local_time(start.began()), printable(os::host_name()));
+      render::occurrence_name(id), local_time(start.began()), printable(host));
 }
 
 std::string server_clock_text(Seconds offset) {

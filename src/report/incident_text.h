@@ -25,7 +25,7 @@ std::string paused_text(const config::LockConfig& lock, const core::Lease& lease
 std::string paused_time_text(const config::LockConfig& lock, const core::Lease& lease,
                              TimePoint now);
 /// The occurrence, which already has this many `starts`, was skipped because of --max-delay.
-std::string late_text(const config::OccurrenceConfig& occurrence, std::size_t starts);
+std::string late_text(const config::OccurrenceConfig& occurrence, std::size_t starts, WallTime now);
 
 /// An attempt for an occurrence in which COMMAND has exited with a status other than 0.
 struct FailedAttempt {
@@ -46,8 +46,9 @@ std::string other_schedule_text(const config::OccurrenceConfig& occurrence,
                                 const core::Start& start);
 /// The run was started at `time`, which matches only one day field of `schedule`.
 std::string either_day_text(std::string_view schedule, const schedule::EitherDayTime& time);
-/// The run was skipped because this host has already made `start` for the occurrence `id`.
-std::string repeated_start_text(std::string_view id, const core::Start& start);
+/// The run was skipped because its `host` has already made `start` for the occurrence `id`.
+std::string repeated_start_text(std::string_view id, const core::Start& start,
+                                std::string_view host);
 
 /// The clock of this host is `offset` ahead of the server's.
 std::string server_clock_text(Seconds offset);

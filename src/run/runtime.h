@@ -19,7 +19,8 @@
 #include "config/config.h"
 #include "core/run.h"
 #include "guard/controller.h"
-#include "incident/finder.h"
+#include "incident/incident.h"
+#include "incident/observations.h"
 #include "os/event_loop.h"
 #include "os/foreign_children.h"
 #include "os/signals.h"
@@ -80,7 +81,7 @@ class Runtime {
   redis::LookupCache lookup_cache_;
   core::Random random_;
   core::Run run_;
-  incident::IncidentFinder incident_finder_;
+  incident::Observations observations_;
   store::LeaseParameters parameters_;
   std::deque<core::RunInput> server_events_;
   std::vector<std::unique_ptr<client::LeaseClient>> clients_;

@@ -13,13 +13,13 @@
 namespace redlock::sim {
 
 struct Mailbox::Observer {
-  explicit Observer(const Host& host) : finder(config, host.run()->lease()) {
+  explicit Observer(const Host& host) {
     config.lock.occurrence.id = host.command().occurrence;
     config.lock.slot_keys.resize(host.run()->lease().config().slots);
   }
 
   config::Config config;
-  incident::IncidentFinder finder;
+  incident::Observations observed;
 };
 
 Mailbox::Mailbox(World& world)
@@ -32,7 +32,7 @@ void Mailbox::on_run_start(const Host& host) {
 }
 
 void Mailbox::on_effect(const Host& host, const core::RunEffect& effect) {
-  observers_[host.index]->finder.on_effect(effect);
+  observers_[host.index]->observed.on_effect(effect, kEpoch);
 
   const std::string& id = host.command().occurrence;
   if (const auto* granted = std::get_if<core::Granted>(&effect)) {
@@ -47,7 +47,9 @@ void Mailbox::on_run_end(const Host& host, const core::Verdict& verdict) {
   const std::string& id = host.command().occurrence;
   if (!core::is_routine(verdict)) return print({Mail::Kind::failure, host.index, id});
 
-  const incident::Incidents incidents = observers_[host.index]->finder.find(verdict, host.local());
+  const Observer& observer = *observers_[host.index];
+  const incident::Incidents incidents = incident::find_incidents(
+      {observer.config, host.run()->lease(), observer.observed, verdict, host.local()});
   for (const incident::Incident& incident : incidents.all) {
     // ReportChecks demands no report for a job that has exited by itself. With that report, the
     // checks could not tell whether a dropped occurrence has been reported.
