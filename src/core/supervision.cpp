@@ -286,7 +286,8 @@ TimePoint Supervision::guard_overdue_at() const {
 }
 
 /// The sender of the signal, such as a shutdown, is waiting. It should not have to wait for the
-/// minutes that --ttl auto has added to the lease.
+/// minutes that --ttl auto has added to the lease. A forwarded signal counts only if it has stopped
+/// the job, and that has failed.
 TimePoint Supervision::abandon_at() const {
   if (state_ != State::releasing) return TimePoint::never();
   const bool has_failed_by_stop = signals_.stop() && !verdict_.is_success();
