@@ -54,8 +54,8 @@ void reject_constant_id(const std::string& id) {
     fail(fmt::format(
         "--once-for: '{}' has a variable that was not expanded, so the job would never run again "
         "after a success; pass its value instead. Kubernetes expands only $(NAME), and only if the "
-        "container defines NAME{}",
-        id, kOnAllHosts));
+        "container defines NAME",
+        id));
   }
 
   const std::optional<Duration> period = as_period(id);
@@ -68,8 +68,8 @@ void reject_constant_id(const std::string& id) {
     fail(fmt::format("{0}; write --once-per {1} to repeat it, or an ID such as v{1}", problem, id));
   fail(
       fmt::format("{}; to repeat it, use --schedule with the times at which it is started, or else "
-                  "an ID such as v{}{}",
-                  problem, id, kOnAllHosts));
+                  "an ID such as v{}",
+                  problem, id));
 }
 
 }  // namespace redlock::cli

@@ -64,11 +64,12 @@ void reject_start_in_system_zone(const schedule::Expression& expression,
   const WallTime previous = schedule::current_occurrence(expression, system.value(), before).due;
   if (schedule::current_occurrence(expression, zone, previous).id != current.id) return;
 
-  fail(fmt::format(
+  // The line can still run on other hosts, and the correction changes the job's IDs.
+  fail(
       "--schedule: this is a scheduled time in the system's zone, but not in that of TZ, so the "
       "run would be skipped; if the scheduler ignores TZ, as Debian's cron does, set "
-      "CRON_TZ=/etc/localtime for this job (in a crontab, before redlock-run on the job's line){}",
-      kOnAllHosts));
+      "CRON_TZ=/etc/localtime for this job (in a crontab, before redlock-run on the job's line); "
+      "correct all hosts between two runs");
 }
 
 void apply_schedule(Settings& settings, const std::string& text, config::GetEnv get_env,

@@ -15,10 +15,6 @@ namespace redlock::cli {
 /// Throws a UsageError, which parse_options() catches and returns.
 [[noreturn]] void fail(std::string message, int code = config::kExitUsage);
 
-/// Ends an error for a line that can still run on other hosts. Its correction changes the job's
-/// IDs, so a host with the old line could repeat the job.
-inline constexpr const char* kOnAllHosts = "; correct all hosts between two runs";
-
 /// Where the value of an option comes from, in order of increasing precedence.
 enum class Provenance { none, file, environment, command_line };
 

@@ -196,7 +196,7 @@ TEST_CASE_FIXTURE(Host, "a period is refused as the ID of a run") {
   for (const std::string id : {"1month", "1M", "90d", "1y", "18months", "2years", "daily", "Weekly",
                                "quarterly", "@daily"}) {
     check_refused({"--once-for", id, "job", "--", "work"},
-                  {"is an ID and not a period", "use --schedule", kAllHosts});
+                  {"is an ID and not a period", "use --schedule"});
     check_accepted({"--once-for", "v" + id, "job", "--", "work"}, "work\n");
   }
 
@@ -213,7 +213,7 @@ TEST_CASE_FIXTURE(Host, "a variable that was not expanded is refused as the ID o
   for (const std::string id : {"$(VERSION)", "$VERSION", "${VERSION}", "$_build2", "app-$(VERSION)",
                                "$(date +%F)", "${{ github.sha }}"}) {
     check_refused({"--once-for", id, "job", "--", "work"},
-                  {"a variable that was not expanded", "'" + id + "'", kAllHosts});
+                  {"a variable that was not expanded", "'" + id + "'"});
     CHECK_EXIT(run({"--status", "job", "--once-for", id}), exit_with(0));
   }
 
