@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cctype>
 #include <utility>
 
 #include "base/percent_encoding.h"
@@ -28,10 +29,10 @@ constexpr std::pair<core::Start::State, std::string_view> kStartStates[] = {
 };
 
 core::StartDetails details_in(std::string_view token) {
-  // Reads the note from the last " [", because the host name may have an unescaped '['.
-  const std::size_t open = token.rfind(" [");
-  if (open == std::string_view::npos) return {};
-  token.remove_prefix(open + 2);
+  // Reads the note from the last '[', because the host name may have an unescaped one.
+  const std::size_t open = token.rfind('[');
+  if (open == std::string_view::npos || !token.substr(0, open).ends_with(' ')) return {};
+  token.remove_prefix(open + 1);
   return parse_details(take_field(token, "]"));
 }
 
@@ -48,7 +49,8 @@ std::optional<core::Start> parse_start(std::string_view text) {
 
   start.run = take_field(text, ".");
   const auto attempt = parse_integer<std::uint32_t>(take_field(text, "@"));
-  const bool is_hex = start.run.find_first_not_of("0123456789abcdefABCDEF") == std::string::npos;
+  const bool is_hex =
+      std::ranges::all_of(start.run, [](unsigned char c) { return std::isxdigit(c) != 0; });
   if (!attempt || start.run.empty() || !is_hex) return std::nullopt;
   start.attempt = core::Attempt(*attempt);
 
@@ -76,10 +78,13 @@ std::optional<core::Starts> parse_starts(std::string_view text) {
 
   core::Starts starts;
   while (!text.empty()) {
-    std::optional<core::Start> start = parse_start(take_field(text, "\t"));
+    const std::string_view field = take_field(text, "\t");
+    // Such a field extends the format, and is not the start of a run.
+    if (field.starts_with("cancelled 0.0@")) continue;
+
+    std::optional<core::Start> start = parse_start(field);
     if (!start) return std::nullopt;
-    // Skips `cancelled 0.0@...`, which extends the format and is not the start of a run.
-    if (start->run != "0") starts.push_back(std::move(*start));
+    starts.push_back(std::move(*start));
   }
   return starts;
 }
