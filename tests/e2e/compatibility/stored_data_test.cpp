@@ -2,12 +2,15 @@
 // of one real release in each state of stored/states.h; scripts/maintainer/record-fixture adds one.
 #include <doctest/doctest.h>
 
+#include <algorithm>
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
 #include <string>
+#include <vector>
 
 #include "e2e/compatibility/stored/checks.h"
+#include "support/runner/test_size.h"
 #include "support/servers/cluster.h"
 
 namespace redlock::test::stored {
@@ -47,12 +50,16 @@ void check_fixture(Servers& servers, const Json& fixture) {
 }
 
 TEST_CASE("this version reads and writes each state that a release has stored") {
+  const std::filesystem::directory_iterator fixtures(RR_SOURCE_DIR
+                                                     "/tests/e2e/compatibility/fixtures");
+  std::vector<std::filesystem::path> files(begin(fixtures), end(fixtures));
+  std::ranges::sort(files);
+
   Servers servers;
-  for (const auto& file :
-       std::filesystem::directory_iterator(RR_SOURCE_DIR "/tests/e2e/compatibility/fixtures")) {
-    const std::string release = file.path().stem();
+  for (const std::filesystem::path& file : all_or_sample(files, 2)) {
+    const std::string release = file.stem();
     CAPTURE(release);
-    check_fixture(servers, Json::parse(read_file(file.path())));
+    check_fixture(servers, Json::parse(read_file(file)));
   }
 }
 
