@@ -91,22 +91,25 @@ TEST_CASE("the record keeps the last scheduled success, however many deployments
 }
 
 TEST_CASE("IDs that only begin like a time do not revive an alarm that a make-up run has ended") {
-  for (const char* const suffix : {":00Z", "+01:00", "-build"}) {
+  for (const std::string suffix : {":00Z", "+01:00", "-build"}) {
     CAPTURE(suffix);
     RedisServer server;
     VirtualTime time(server);
-    cron(time, "job", kEveryNight, 1);
-    time.advance_to(kHour);
-    CHECK_EXIT(time.run({"--once-for", "2030-01-07T02:30", "job", "true"}), exit_with(0));
+    cron(time, "job", kEveryNight);
 
-    time.advance_to(10 * kHour);
+    // The time has no scheduled start, for which the record would keep its line anyway.
+    time.advance_to(kDay + kHour);
+    REQUIRE(time.monitor() == exit_with(1));
+    CHECK_EXIT(time.run({"--once-for", "2030-01-08T02:30", "job", "true"}), exit_with(0));
+
+    time.advance_to(kDay + 10 * kHour);
     for (int minute = 0; minute < 70; ++minute) {
       const std::string id =
-          fmt::format("2030-01-07T1{}:{:02}{}", minute / 60, minute % 60, suffix);
+          fmt::format("2030-01-08T1{}:{:02}{}", minute / 60, minute % 60, suffix);
       CHECK_EXIT(time.run({"--once-for", id, "job", "true"}), exit_with(0));
     }
-    CHECK(time.history("job")["due"] == "2030-01-08T02:30:00Z");
-    CHECK_EXIT(time.run({"--history", "--overdue", "15m"}), exit_with(0));
+    CHECK(time.history("job")["due"] == "2030-01-09T02:30:00Z");
+    CHECK(time.monitor() == exit_with(0));
   }
 }
 
