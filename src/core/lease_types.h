@@ -180,7 +180,7 @@ struct ServerReport {
   /// Unlike `reply_code`, this is kept while the next attempt has no reply.
   std::optional<ReplyCode> code_if_lasting;
   std::string reason;
-  /// `reason` and `holder.token` of the previous attempt.
+  /// `reason` and `holder.value.token` of the previous attempt.
   std::string previous_reason;
   std::string previous_token;
   /// Response time of the last acquire, without and with the time to connect.
