@@ -8,7 +8,6 @@
 #include <regex>
 #include <string>
 #include <tuple>
-#include <utility>
 #include <vector>
 
 #include "e2e/manual/database_job_hosts.h"
@@ -347,52 +346,6 @@ TEST_CASE("the key is the name and the occurrence, and deleting its row permits 
   database.execute("DELETE FROM job_run WHERE job = 'billing' AND occurrence = '1'");
   CHECK(succeeds("--once-for 1 billing ./job"));
   CHECK(database.rows() == 4);
-}
-
-/// The recipe of 3.0.0, whose script starts the transaction. Hosts have it until they are changed.
-SqlJob previous_recipe(Kind kind) {
-  if (kind == Kind::postgresql) {
-    return {R"(#!/bin/sh
-psql -X -q -v ON_ERROR_STOP=1 \
-  -v job="$REDLOCK_NAME" -v occurrence="${REDLOCK_OCCURRENCE:?}" \
-  -c BEGIN -f /srv/job.sql -c COMMIT
-)",
-            "SET TRANSACTION ISOLATION LEVEL SERIALIZABLE;\n"
-            "INSERT INTO job_run VALUES (:'job', :'occurrence');\n" +
-                kInsert};
-  }
-  return {R"(#!/bin/sh
-mariadb --abort-source-on-error mysql -Be "
-SET idle_transaction_timeout = 120, innodb_lock_wait_timeout = 7200;
-SET @job = '$REDLOCK_NAME', @occurrence = '${REDLOCK_OCCURRENCE:?}';
-SET innodb_snapshot_isolation = ON;
-SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ;
-SET autocommit = 0;
-INSERT INTO job_run VALUES (@job, @occurrence);
-source /srv/job.sql
-COMMIT"
-)",
-          kInsert};
-}
-
-TEST_CASE("a host with the recipe of 3.0.0 and one with this recipe do not repeat each other") {
-  SKIP_UNLESS(full_size());
-  const Kind kind = each_kind();
-  SKIP_UNLESS(is_installed(kind));
-  const DatabaseServer database(kind);
-  const SqlJob previous = previous_recipe(kind);
-  const SqlJob current = with_key(database);
-
-  for (const auto& [first, second] : {std::pair(previous, current), std::pair(current, previous)}) {
-    INFO(first.script);
-    Hosts hosts(database, first);
-    lose_data_after_success(database, hosts);
-
-    hosts.install(second);
-    check_refused_by_key(database, hosts.host().run());
-    CHECK_SAFETY(database.rows() <= 1);
-    CHECK(database.rows() > 0);
-  }
 }
 
 TEST_CASE("PostgreSQL: quotes in a name or an ID stay text") {

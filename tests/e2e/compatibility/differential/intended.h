@@ -18,23 +18,7 @@ struct Intended {
 };
 
 inline std::vector<Intended> intended_differences() {
-  const Step failure{{{"--quiet"}, {"--once-for", "v1"}}, "job", {"./job", "exit 3"}};
-  return {
-      {"-q reports the failure of a later attempt separately from that of the first",
-       [](Comparison& c) {
-         if (c.reports(" in attempt ") && !c.reports(" in attempt 1;"))
-           c.allow_new_error("has failed: COMMAND exited with status");
-       },
-       {.steps = {failure, failure}}},
-      {"--check exits with 69 if its only failure is an unavailable server",
-       [](Comparison& c) {
-         const bool lacks_server = c.scenario.servers == Servers::one_of_three_down;
-         if (lacks_server && c.step.has("--check") && c.old.status == exit_with(78) &&
-             c.now.status == exit_with(69))
-           c.old.status = c.now.status;
-       },
-       {.servers = Servers::one_of_three_down, .steps = {{.settings = {{"--check"}}}}}},
-  };
+  return {};
 }
 
 }  // namespace redlock::test::differential
