@@ -40,7 +40,8 @@ TEST_CASE("send does not block if the service manager is stalled or has exited")
   test::NotifyStub manager;
   const NotifySocket socket(manager.address().c_str());
   const test::Stopwatch watch;
-  for (int i = 0; i < 100'000; ++i) socket.send("WATCHDOG=1");
+  // The queue is full after net.unix.max_dgram_qlen messages, which systemd raises to 512.
+  for (int i = 0; i < 2'000; ++i) socket.send("WATCHDOG=1");
   manager.close();
   for (int i = 0; i < 100; ++i) socket.send("WATCHDOG=1");
   CHECK(watch.elapsed() < test::milliseconds(10'000));
