@@ -41,13 +41,16 @@ TEST_CASE("the executable is PIE and uses the system's OpenSSL" *
   CHECK(contains(dynamic, "libc.so"));
 }
 
+/// CMake runs the compiler several times, which is slow on a busy machine.
+constexpr milliseconds kConfigureTimeout{120'000};
+
 TEST_CASE("the build does not override the caller's flags") {
   const TempDir dir;
   CHECK_EXIT(Launch({"cmake", "-S", RR_SOURCE_DIR, "-B", dir.path(), "-G", RR_GENERATOR,
                      "-DBUILD_TESTING=OFF"})
                  .env("CXXFLAGS", "-O1 -fstack-protector-all")
                  .env("CPPFLAGS", "-D_FORTIFY_SOURCE=1")
-                 .run(),
+                 .run(kConfigureTimeout),
              exit_with(0));
   const std::string commands = read_file(dir.file("compile_commands.json"));
   for (const std::string flag : {" -O1", "-fstack-protector-all", "-D_FORTIFY_SOURCE=1"}) {
@@ -66,7 +69,7 @@ TEST_CASE("the version has a suffix only if the build asks for one") {
                        "-DBUILD_TESTING=OFF"})
                    .args(options)
                    .env("SOURCE_DATE_EPOCH", "1700000000")
-                   .run(),
+                   .run(kConfigureTimeout),
                exit_with(0));
     const std::string commands = read_file(dir.file("compile_commands.json"));
     const std::size_t start = commands.find_first_of("0123456789", commands.find("-DRR_VERSION="));

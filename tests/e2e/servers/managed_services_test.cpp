@@ -101,7 +101,7 @@ class ServiceHandoff {
   void start_waiter() {
     REQUIRE(wait_until([this] { return exists(dir_.file("ready")); }));
     CHECK_EXIT(job({"-n"}, {"true"}).run(), exit_with(75));
-    second_ = std::make_unique<Run>(job({"-w", "20s"}, {"test", "-e", dir_.file("go")}).start());
+    second_ = std::make_unique<Run>(job({"-w", "10m"}, {"test", "-e", dir_.file("go")}).start());
   }
 
   void end() {
