@@ -1,5 +1,6 @@
-// The recipe "Database jobs" with SQL files that were not written for it, or that fail.
+// The recipe "Database jobs" with SQL files that fail, or that the key does not cover.
 #include <doctest/doctest.h>
+#include <signal.h>
 
 #include <string>
 
@@ -41,47 +42,6 @@ TEST_CASE("the script works as it is pasted from man") {
   check_silent_success(database, hosts);
 }
 
-TEST_CASE("a statement without its semicolon takes COMMIT as an alias, as the manual warns") {
-  SKIP_UNLESS(full_size());
-  const Kind kind = each_kind();
-  SKIP_UNLESS(is_installed(kind));
-  const DatabaseServer database(kind);
-  database.execute("CREATE VIEW due AS SELECT 1 AS amount");
-  const std::string insert = "INSERT INTO invoice SELECT * FROM due";
-
-  check_silent_success(database, Hosts(database, with_key(database, insert + ";")));
-
-  CHECK_EXIT(Hosts(database, with_key(database, insert)).host().run(), exit_with(0));
-  CHECK(database.rows() == 0);
-}
-
-// Without these variables, a file that uses them would silently match no rows.
-TEST_CASE("MariaDB: a file can use @job and @occurrence") {
-  SKIP_UNLESS(full_size());
-  SKIP_UNLESS(has_mariadb());
-  const DatabaseServer database(Kind::mariadb);
-  const std::string file =
-      "INSERT INTO invoice SELECT 1 FROM DUAL WHERE @job = 'backup' AND @occurrence LIKE '%02:30';";
-
-  check_silent_success(database, Hosts(database, with_key(database, file)));
-}
-
-// By default, the client continues after an error in a file that it reads with `source`.
-TEST_CASE("MariaDB: a key in an included file prevents a repetition") {
-  SKIP_UNLESS(full_size());
-  SKIP_UNLESS(has_mariadb());
-  const DatabaseServer database(Kind::mariadb);
-  const TempDir dir;
-  const SqlJob job = with_key(database);
-  Hosts hosts(database, {job.script, "source " + dir.write("included.sql", job.file) + "\n"});
-  database.finish_inserts();
-  check_silent_success(database, hosts);
-
-  hosts.lose_lock_data();
-  check_refused_by_key(database, hosts.host().run());
-  CHECK_SAFETY(database.rows() == 1);
-}
-
 // --- failures ------------------------------------------------------------------------------------
 
 /// Runs `attempt`, which must fail with a message that contains `cause`, and commit nothing. The
@@ -99,23 +59,17 @@ void check_failure_and_retry(const DatabaseServer& database, const Hosts& hosts,
   check_silent_success(database, hosts);
 }
 
-/// The job's second statement fails. It is in another file, which the client reads with the command
-/// `include`.
-void check_failed_statement(const DatabaseServer& database, const std::string& include) {
+// By default, MariaDB's client continues after an error in a file that it reads with `source`.
+TEST_CASE("a failed statement does not count as done, even in an included file") {
+  const Kind kind = each_kind();
+  SKIP_UNLESS(is_installed(kind));
+  const DatabaseServer database(kind);
   const TempDir dir;
-  const std::string file = dir.write("included.sql", "DELETE FROM misspelled;\n");
-  const Hosts hosts(database, with_key(database, kInsert + ";\n" + include + " " + file));
+  const std::string include = (kind == Kind::postgresql ? "\\i " : "source ") +
+                              dir.write("included.sql", "DELETE FROM misspelled;\n");
+  const Hosts hosts(database, with_key(database, kInsert + ";\n" + include));
+
   check_failure_and_retry(database, hosts, hosts.host(), "misspelled");
-}
-
-TEST_CASE("PostgreSQL: a failed statement does not count as done") {
-  SKIP_UNLESS(has_postgresql());
-  check_failed_statement(DatabaseServer(Kind::postgresql), "\\i");
-}
-
-TEST_CASE("MariaDB: a failed statement does not count as done") {
-  SKIP_UNLESS(has_mariadb());
-  check_failed_statement(DatabaseServer(Kind::mariadb), "source");
 }
 
 TEST_CASE("MariaDB: a failed statement commits nothing even if the option file has force") {
@@ -128,24 +82,16 @@ TEST_CASE("MariaDB: a failed statement commits nothing even if the option file h
   check_failure_and_retry(database, hosts, hosts.host(), "misspelled");
 }
 
-TEST_CASE("after a failure behind the key's transaction, a retry does not do the rest") {
+// A plain COMMIT would be read as an alias, and the work be rolled back with status 0.
+TEST_CASE("a missing semicolon before COMMIT WORK is an error") {
   SKIP_UNLESS(full_size());
   const Kind kind = each_kind();
   SKIP_UNLESS(is_installed(kind));
   const DatabaseServer database(kind);
-  SqlJob job = with_key(database);
-  job.file += "INSERT INTO report VALUES (1);\n";
-  const Hosts hosts(database, job);
-  database.finish_inserts();
+  database.execute("CREATE VIEW due AS SELECT 1 AS amount");
+  const Hosts hosts(database, with_key(database, "INSERT INTO invoice SELECT * FROM due"));
 
-  const ProcessResult failed = hosts.host().run();
-  CHECK(failed.termination != exit_with(0));
-  CHECK_MESSAGE(contains(failed.err, "report"), failed.err);
-
-  database.execute("CREATE TABLE report (amount integer)");
-  check_refused_by_key(database, hosts.host().run());
-  CHECK(database.rows() == 1);
-  CHECK(database.rows("report") == 0);
+  check_failure_and_retry(database, hosts, hosts.host(), "syntax");
 }
 
 TEST_CASE("a job whose file is missing fails, and commits nothing") {
@@ -193,6 +139,71 @@ TEST_CASE("PostgreSQL: psql reports a failed statement only after the conversion
 
   CHECK_EXIT(run_span("psql -f"), exit_with(0));
   CHECK_EXIT(run_span("ON_ERROR_STOP"), exit_with(3));
+}
+
+// --- files that the key does not cover -----------------------------------------------------------
+
+/// The manual's option for such a file. Unlike --schedule, --once-for does not imply it.
+std::string without_retries() {
+  return code_span(kLimitsPage, "Database jobs", "--attempts");
+}
+
+void check_stop_while_staging(const DatabaseServer& database) {
+  database.execute("CREATE TABLE staging (amount integer)");
+  const Hosts hosts(database, {script_for(database),
+                               "DELETE FROM staging;\nINSERT INTO staging SELECT slow();\n"
+                               "INSERT INTO invoice SELECT * FROM staging;\n"});
+  Run first = hosts.once_for(without_retries()).start();
+  first.run_until([&] { return database.running_inserts().size() == 1; });
+  Run waiter = hosts.once_for(without_retries() + " -w 1h").start();
+
+  first.signal(SIGTERM);
+  CHECK_EXIT(first.wait(), killed_by(SIGTERM));
+  CHECK_REFUSED(waiter.wait());
+
+  // The stopped statement commits, so the rerun must wait for its session.
+  database.finish_inserts();
+  REQUIRE(wait_until([&] { return database.has_no_sessions(); }));
+  CHECK(database.rows("staging") == 1);
+  CHECK_EXIT(hosts.once_for("--attempts 2").run(), exit_with(0));
+  CHECK_SAFETY(database.rows() == 1);
+}
+
+void check_failed_export(const DatabaseServer& database) {
+  database.execute("CREATE TABLE total (amount integer)");
+  const Hosts hosts(database, {script_for(database),
+                               "DELETE FROM total;\nINSERT INTO total VALUES (1);\n"
+                               "INSERT INTO report SELECT * FROM total;\n"});
+  CHECK(contains(hosts.once_for(without_retries()).run().err, "report"));
+  database.execute("CREATE TABLE report (amount integer)");
+
+  CHECK_REFUSED(hosts.once_for(without_retries()).run());
+  CHECK(database.rows("total") == 1);
+  CHECK_EXIT(hosts.once_for("--attempts 2").run(), exit_with(0));
+  CHECK(database.rows("total") == 1);
+  CHECK(database.rows("report") == 1);
+}
+
+void check_logged_row_count(const DatabaseServer& database) {
+  const std::string log =
+      database.kind() == Kind::postgresql ? "\\echo :ROW_COUNT\n" : "SELECT ROW_COUNT();\n";
+  const Hosts hosts(database,
+                    {script_for(database), "INSERT INTO invoice VALUES (1), (2);\n" + log});
+
+  const ProcessResult result = hosts.once_for(without_retries()).run();
+  CHECK_EXIT(result, exit_with(0));
+  CHECK_MESSAGE(result.out.ends_with("2\n"), result.out);
+}
+
+TEST_CASE("with --attempts 1, a file of several steps neither duplicates nor loses its results") {
+  SKIP_UNLESS(full_size());
+  const Kind kind = each_kind();
+  SKIP_UNLESS(is_installed(kind));
+  const DatabaseServer database(kind);
+
+  check_stop_while_staging(database);
+  check_failed_export(database);
+  check_logged_row_count(database);
 }
 
 }  // namespace

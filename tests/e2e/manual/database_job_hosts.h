@@ -3,7 +3,6 @@
 
 #include <doctest/doctest.h>
 
-#include <cstddef>
 #include <filesystem>
 #include <string>
 
@@ -35,31 +34,10 @@ inline std::string script_for(const DatabaseServer& database) {
   return replace_all(block_with("mariadb "), " mydb ", " mysql ");
 }
 
-/// The manual's transaction for a database, without its example of work.
-struct KeyTransaction {
-  explicit KeyTransaction(const DatabaseServer& database) {
-    const std::string block =
-        block_with(database.kind() == Kind::postgresql ? "(:'job'," : "(@job,");
-    const std::string work = line_in(block, "invoice") + "\n";
-    const std::size_t first_line = block.find('\n') + 1;
-    const std::size_t work_line = block.find(work);
-
-    begin = block.substr(0, first_line);
-    key = block.substr(first_line, work_line - first_line);
-    commit = block.substr(work_line + work.size());
-  }
-
-  std::string begin;
-  /// The lines that a transaction of the user gets.
-  std::string key;
-  std::string commit;
-};
-
 /// The manual's job for `database`, with `work` as the statements of its transaction.
 inline SqlJob with_key(const DatabaseServer& database, const std::string& work = kInsert + ";") {
-  const KeyTransaction transaction(database);
-  return {script_for(database),
-          transaction.begin + transaction.key + work + "\n" + transaction.commit};
+  const std::string file = block_with(database.kind() == Kind::postgresql ? "(:'job'," : "(@job,");
+  return {script_for(database), replace_all(file, line_in(file, "invoice"), work)};
 }
 
 /// Hosts that share a new lock server and empty tables, and start the same occurrence of a job.
@@ -101,6 +79,11 @@ class Hosts {
     const std::string command = line.substr(line.find("redlock-run "));
     return shell(replace_all(
         replace_all(command, "redlock-run ", "exec redlock-run " + options + " "), "/srv/", "./"));
+  }
+
+  /// The job for an ID instead of a scheduled time, with additional `options`.
+  Launch once_for(const std::string& options = "", const std::string& command = "./job") const {
+    return shell("exec redlock-run --once-for 1 " + options + " billing -- " + command);
   }
 
   /// Starts a host, and returns once the database executes its statement.

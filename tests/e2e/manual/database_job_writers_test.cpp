@@ -1,7 +1,9 @@
 // The recipe "Database jobs" while an application writes to the same tables: a file with the key
-// leaves the same data as without it, and a repetition writes nothing.
+// leaves the same data as one run without it, even if it is stopped or repeated.
 #include <doctest/doctest.h>
+#include <signal.h>
 
+#include <cstddef>
 #include <string>
 #include <vector>
 
@@ -14,31 +16,22 @@
 namespace redlock::test::database_jobs::writers {
 namespace {
 
-/// A user's SQL file. Comments mark the places where the manual adds its lines.
+/// A user's SQL file: one statement, or a transaction in which kKeyHere marks the place of the key.
 struct UserFile {
   std::string sql;
-  /// What the application executes during kSlowStep.
+  /// What the application executes while the file is in slow().
   std::string write;
   /// The error of a file that fails by itself, or empty.
   std::string conflict{};
 };
 
-const std::string kBeginHere = "-- begin\n";
 const std::string kKeyHere = "-- key\n";
-const std::string kCommitHere = "-- commit\n";
-
-/// The first statement that must not be repeated, in a file without a transaction.
-std::string first_write(const std::string& statement) {
-  return kBeginHere + kKeyHere + statement + kCommitHere;
-}
-
 const std::string kSlowStep = "SELECT slow();\n";
 const std::string kReport = "SELECT count(*) FROM orders;\n" + kSlowStep;
 const std::string kCopyFinished =
     "INSERT INTO archive SELECT * FROM orders WHERE state = 'done';\n";
 const std::string kDeleteFinished = "DELETE FROM orders WHERE state = 'done';\n";
 const std::string kIncrement = "UPDATE total SET amount = amount + 1;\n";
-const std::string kPaid = "id IN (SELECT order_id FROM payment)";
 
 const std::string kPay = "INSERT INTO payment VALUES (2)";
 const std::string kAddFinishedOrder = "INSERT INTO orders VALUES (4, 'done')";
@@ -50,72 +43,44 @@ std::string begin_at(Kind kind, const std::string& level) {
   return kind == Kind::postgresql ? "BEGIN;\n" + set : set + "BEGIN;\n";
 }
 
-/// A snapshot of the whole file would hide the application's write from these.
-std::vector<UserFile> files_without_transactions() {
+std::vector<UserFile> files_of_one_statement() {
+  const std::string unpaid = " WHERE slow() = 1 AND id NOT IN (SELECT order_id FROM payment);";
   return {
-      {kReport + first_write("UPDATE orders SET state = 'canceled' WHERE NOT " + kPaid + ";\n"),
-       kPay},
-      {kReport + first_write("DELETE FROM orders WHERE NOT " + kPaid + ";\n"), kPay},
-      {kReport + first_write("INSERT INTO archive SELECT * FROM orders;\n") + "TRUNCATE orders;\n",
-       kAddFinishedOrder},
-      {kReport + "SELECT id FROM orders WHERE " + kPaid + " ORDER BY id;\n" +
-           first_write("DELETE FROM orders WHERE " + kPaid + ";\n"),
-       kPay},
-      {kReport + first_write(kIncrement), kAddToTotal},
-      {first_write(kIncrement) + kReport + kCopyFinished + kDeleteFinished, kAddFinishedOrder},
-      {first_write("") + "CALL delete_paid();\n", kPay},
-      // This one loses the new order by itself.
-      {first_write(kCopyFinished) + kSlowStep + kDeleteFinished, kAddFinishedOrder},
+      {"INSERT INTO archive SELECT * FROM orders" + unpaid, kPay},
+      {"UPDATE orders SET state = 'canceled'" + unpaid, kPay},
+      {"DELETE FROM orders" + unpaid, kPay},
   };
 }
 
-std::vector<UserFile> files_with_transactions(Kind kind) {
+std::vector<UserFile> files_with_a_transaction(Kind kind) {
   const bool is_mariadb = kind == Kind::mariadb;
   const std::string archive = kCopyFinished + kSlowStep + kDeleteFinished + "COMMIT;\n";
   const std::string update = kReport + kIncrement + "COMMIT;\n";
   const std::string snapshots = is_mariadb ? "SET innodb_snapshot_isolation = ON;\n" : "";
 
-  return {
+  std::vector<UserFile> files{
       {"BEGIN;\n" + kKeyHere + archive, kAddFinishedOrder},
       {begin_at(kind, "REPEATABLE READ") + kKeyHere + archive, kAddFinishedOrder},
       {begin_at(kind, "SERIALIZABLE") + kKeyHere + archive, kAddFinishedOrder},
       {begin_at(kind, "READ COMMITTED") + kKeyHere + update, kAddToTotal},
       {snapshots + begin_at(kind, "REPEATABLE READ") + kKeyHere + update, kAddToTotal,
        is_mariadb ? "ERROR 1020" : "could not serialize access"},
-      {"BEGIN;\n" + kReport + "COMMIT;\nBEGIN;\n" + kKeyHere + kCopyFinished + kDeleteFinished +
-           "COMMIT;\n",
-       kAddFinishedOrder},
   };
-}
-
-/// The application waits until this file has ended.
-UserFile file_with_table_lock(Kind kind) {
-  const std::string rest = kSlowStep + kDeleteFinished;
-  if (kind == Kind::postgresql) {
-    return {"BEGIN;\nLOCK TABLE orders IN EXCLUSIVE MODE;\n" + kKeyHere + kCopyFinished + rest +
-                "COMMIT;\n",
-            kAddFinishedOrder};
+  if (!is_mariadb) {
+    files.push_back(
+        {"BEGIN;\nLOCK TABLE orders IN EXCLUSIVE MODE;\n" + kKeyHere + archive, kAddFinishedOrder});
   }
-  return {"LOCK TABLES orders WRITE, archive WRITE;\n" + first_write(kCopyFinished) + rest +
-              "UNLOCK TABLES;\n",
-          kAddFinishedOrder};
+  return files;
 }
 
 /// Follows the manual.
-std::string add_key(const DatabaseServer& database, std::string sql) {
-  KeyTransaction transaction(database);
-  if (contains(sql, "LOCK TABLES orders")) {
-    const auto advice = [](const std::string& text) {
-      return code_span(kLimitsPage, "Database jobs", text);
-    };
-    sql = replace_all(sql, "LOCK TABLES ", "LOCK TABLES " + advice("WRITE") + ", ");
-    transaction.begin = advice("autocommit = 0") + ";\n";
-    transaction.commit = advice("autocommit = 1") + ";\n";
-  }
+std::string add_key(const DatabaseServer& database, const std::string& sql) {
+  if (!contains(sql, kKeyHere)) return with_key(database, sql).file;
 
-  sql = replace_all(sql, kBeginHere, transaction.begin);
-  sql = replace_all(sql, kKeyHere, transaction.key);
-  return replace_all(sql, kCommitHere, transaction.commit);
+  const std::string example = with_key(database).file;
+  const std::size_t second_line = example.find('\n') + 1;
+  return replace_all(sql, kKeyHere,
+                     example.substr(second_line, example.find(kInsert) - second_line));
 }
 
 /// Statements that each set the server's defaults.
@@ -140,15 +105,6 @@ class Shop {
         "CREATE TABLE archive (id integer, state varchar(8)); "
         "CREATE TABLE payment (order_id integer PRIMARY KEY); "
         "CREATE TABLE total (amount integer)");
-
-    // Neither procedure is meant to be one transaction.
-    const std::string paid = " FROM orders WHERE " + kPaid + ";";
-    database.execute(kind == Kind::postgresql
-                         ? "CREATE PROCEDURE delete_paid() LANGUAGE plpgsql AS $$ BEGIN "
-                           "PERFORM slow(); COMMIT; DELETE" +
-                               paid + " END $$"
-                         : "CREATE PROCEDURE delete_paid() BEGIN " + kReport + "SELECT id" + paid +
-                               " DELETE" + paid + " END");
   }
 
   /// DELETE would leave records that InnoDB locks until it purges them, at an unknown time.
@@ -215,19 +171,71 @@ void check_same_data_and_no_repetition(const Shop& shop, const UserFile& file) {
   CHECK_SAFETY(shop.data() == original_data);
 }
 
-TEST_CASE(
-    "beside a writer, a file with the key leaves the same data as without it, and only once") {
+/// Stops an attempt in slow(). The retry and the application start before that statement ends.
+ProcessResult retry_after_stop(const DatabaseServer& database, const Hosts& hosts) {
+  Run first = hosts.host().start();
+  std::vector<std::string> stopped;
+  first.run_until([&] { return !(stopped = database.running_inserts()).empty(); });
+  first.signal(SIGTERM);
+  CHECK_EXIT(first.wait(), killed_by(SIGTERM));
+
+  Run retry = hosts.host().start();
+  REQUIRE(wait_until([&] {
+    const std::vector<std::string> running = database.running_inserts();
+    return retry.ended() || database.has_lock_wait() || (!running.empty() && running != stopped);
+  }));
+  Run application = database.start_session(kAddToTotal);
+  database.finish_inserts();
+
+  CHECK_EXIT(application.wait(), exit_with(0));
+  const ProcessResult result = retry.wait();
+  REQUIRE(wait_until([&] { return database.has_no_sessions(); }));
+  return result;
+}
+
+void check_stop_at_each_statement(const Shop& shop, const std::string& sql) {
+  const DatabaseServer& database = shop.database;
+  shop.restore_rows();
+  database.execute(sql);
+  database.execute(kAddToTotal);
+  const std::string data_of_one_run = shop.data();
+
+  const std::string file = add_key(database, sql);
+  std::vector<std::string> beginnings;
+  std::string done;
+  for (const std::string& line : lines_of(file)) beginnings.push_back(done += line + "\n");
+
+  for (const std::string& before : all_or_sample(beginnings, 2)) {
+    INFO("stopped after:\n", before);
+    const Hosts hosts(database,
+                      {script_for(database), before + kSlowStep + file.substr(before.size())});
+    shop.restore_rows();
+
+    const ProcessResult retry = retry_after_stop(database, hosts);
+    CHECK_SAFETY(shop.data() == data_of_one_run);
+    if (contains(before, "COMMIT")) {
+      check_refused_by_key(database, retry);
+    } else {
+      CHECK_EXIT(retry, exit_with(0));
+    }
+  }
+}
+
+TEST_CASE("beside a writer and after a stop, a file with the key leaves the data of one run") {
   const Kind kind = each_kind();
   SKIP_UNLESS(is_installed(kind));
   const Shop shop(kind);
-  std::vector<UserFile> files = files_without_transactions();
-  files.append_range(files_with_transactions(kind));
-  files.push_back(file_with_table_lock(kind));
 
+  check_stop_at_each_statement(shop, "UPDATE total SET amount = amount + 1;");
+  check_stop_at_each_statement(shop, "BEGIN;\n" + kKeyHere + "DELETE FROM archive;\n" +
+                                         kCopyFinished + kIncrement + "COMMIT;\n");
+
+  std::vector<UserFile> files = files_of_one_statement();
+  files.append_range(files_with_a_transaction(kind));
   for (const std::string& defaults : all_or_sample(server_defaults(kind), 1)) {
     shop.database.execute(defaults);
     for (const UserFile& file : files) {
-      INFO(defaults, "\n", file.sql, "application: ", file.write);
+      INFO(defaults, "\n", file.sql, "\napplication: ", file.write);
       check_same_data_and_no_repetition(shop, file);
     }
   }

@@ -82,7 +82,11 @@ Takeover take_over(const DatabaseServer& database, const SqlJob& job, const JobS
   return {.overlapped = running.size() > 1, .rows = database.rows()};
 }
 
-void check_takeovers(const DatabaseServer& database, const std::string& plain_command) {
+TEST_CASE("a takeover leaves one row without an overlap; a plain job writes two") {
+  const Kind kind = each_kind();
+  SKIP_UNLESS(is_installed(kind));
+  const DatabaseServer database(kind);
+
   for (const JobStop& stop : job_stops()) {
     INFO(stop.name);
     const Takeover takeover = take_over(database, with_key(database), stop);
@@ -90,18 +94,8 @@ void check_takeovers(const DatabaseServer& database, const std::string& plain_co
     CHECK_SAFETY(takeover.rows <= 1);
     CHECK(takeover.rows > 0);
 
-    CHECK(take_over(database, {"#!/bin/sh\n" + plain_command, kInsert}, stop).rows == 2);
+    CHECK(take_over(database, {script_for(database), kInsert}, stop).rows == 2);
   }
-}
-
-TEST_CASE("PostgreSQL: a takeover leaves one row without an overlap; a plain job writes two") {
-  SKIP_UNLESS(has_postgresql());
-  check_takeovers(DatabaseServer(Kind::postgresql), "psql -f job.sql");
-}
-
-TEST_CASE("MariaDB: a takeover leaves one row without an overlap; a plain job writes two") {
-  SKIP_UNLESS(has_mariadb());
-  check_takeovers(DatabaseServer(Kind::mariadb), "mariadb < job.sql");
 }
 
 TEST_CASE("PostgreSQL: the statement of a stopped job is canceled") {
@@ -141,16 +135,6 @@ void commit_after_hup(const DatabaseServer& database, Hosts& hosts) {
 void commit_after_term_under_su(const DatabaseServer& database, Hosts& hosts) {
   hosts.start_job_with(R"(exec su -s /bin/sh nobody -c "PATH='$PATH' exec ./job")");
   commit_after_signal(database, hosts, SIGTERM);
-}
-
-void stop_after_commit(const DatabaseServer& database, Hosts& hosts) {
-  hosts.start_job_with("./job && sleep 600");
-  database.finish_inserts();
-  Run run = hosts.host().start();
-  run.run_until([&] { return database.rows() == 1; });
-
-  stop_job(hosts, run, kTerm);
-  hosts.start_job_with("exec ./job");
 }
 
 void lose_data_after_success(const DatabaseServer& database, Hosts& hosts) {
@@ -193,7 +177,9 @@ TEST_CASE("a retry after a commit fails on the key; without the key, it writes a
   const DatabaseServer database(kind);
 
   check_retry_after_commit(database, commit_after_hup);
-  check_retry_after_commit(database, stop_after_commit);
+
+  // This option makes the client continue after an error.
+  if (kind == Kind::mariadb) database.set_mariadb_client_option("force");
   check_retry_after_commit(database, lose_data_after_success);
 }
 
@@ -204,15 +190,6 @@ TEST_CASE("a retry fails on the key if a client under su -c has outlived its scr
   SKIP_UNLESS(is_installed(kind));
 
   check_retry_after_commit(DatabaseServer(kind), commit_after_term_under_su);
-}
-
-TEST_CASE("MariaDB: a retry fails on the key even if the client's option file has force") {
-  SKIP_UNLESS(full_size());
-  SKIP_UNLESS(has_mariadb());
-  const DatabaseServer database(Kind::mariadb);
-  database.set_mariadb_client_option("force");
-
-  check_retry_after_commit(database, lose_data_after_success);
 }
 
 // --- a host that vanishes ------------------------------------------------------------------------
@@ -325,7 +302,8 @@ TEST_CASE("PgBouncer's timeouts end the transaction of a vanished host, but not 
 
 // --- the key -------------------------------------------------------------------------------------
 
-TEST_CASE("the key is the name and the occurrence, and deleting its row permits a rerun") {
+TEST_CASE(
+    "the key is the name and the occurrence; deleting its row or running true ends a failure") {
   SKIP_UNLESS(full_size());
   const Kind kind = each_kind();
   SKIP_UNLESS(is_installed(kind));
@@ -345,6 +323,15 @@ TEST_CASE("the key is the name and the occurrence, and deleting its row permits 
   CHECK(!succeeds("--once-for 1 billing ./job"));
   database.execute("DELETE FROM job_run WHERE job = 'billing' AND occurrence = '1'");
   CHECK(succeeds("--once-for 1 billing ./job"));
+  CHECK(database.rows() == 4);
+
+  CHECK(succeeds("--forget billing --once-for 1 --yes"));
+  check_refused_by_key(database, hosts.once_for().run());
+  CHECK(!succeeds("--acknowledge billing"));
+  check_refused_by_key(database, hosts.once_for().run());
+  CHECK_EXIT(hosts.once_for("", code_span(kLimitsPage, "Database jobs", "true")).run(),
+             exit_with(0));
+  CHECK_EXIT(hosts.once_for().run(), exit_with(0));
   CHECK(database.rows() == 4);
 }
 
