@@ -341,5 +341,26 @@ TEST_CASE("the manual's password rotation removes the old password, despite a re
   CHECK_EXIT(old_job.run(), exit_with(77));
 }
 
+TEST_CASE(
+    "a password that the rotation has missed fails a later check, and a run that reconnects") {
+  Server server(SetUp::file, "a-long-password", {"appendonly yes"});
+  const Launch check = redlock({"-r", server.url(), "--check"});
+  Run leader =
+      redlock({"-r", server.url(), "--ttl", "6s", "leader", "-c", "echo on; sleep 600"}).start();
+  leader.run_until([&leader] { return !leader.out().empty(); });
+
+  follow_rotation(server, "SETUSER default\n");
+  CHECK_EXIT(check.run(), exit_with(0));
+  follow_rotation(server, "resetpass");
+  CHECK_EXIT(check.run(), exit_with(77));
+
+  // The leader is still logged in, and renews its lock.
+  server.enter("PEXPIRE lock:leader 3600000");
+  leader.run_until([&server] { return std::stol(server.enter("PTTL lock:leader")) <= 6'000; });
+  CHECK(leader.err() == "");
+  server.enter("CLIENT KILL TYPE normal");
+  CHECK_EXIT(leader.wait(), exit_with(122));
+}
+
 }  // namespace
 }  // namespace redlock::test::server_changes

@@ -20,18 +20,25 @@
 namespace redlock::test {
 namespace {
 
-/// Three hosts that use lock-server, and the servers to which they move.
+/// Three hosts that use lock-server, alone or in a quorum, and the servers to which they move.
 class ServerMove {
  public:
   inline static const std::vector<std::string> kHosts{"web1", "web2", "web3"};
 
-  explicit ServerMove(std::size_t new_servers)
-      : servers_(start_servers(new_servers)), time_({}, all_servers()) {
-    for (const std::string& host : kHosts) {
-      // The servers have only just started, and their uptime cannot be advanced.
-      sandbox_.write("/etc/" + host + ".conf", recipe_config() + "min-uptime = 0\n", 0640);
-    }
+  ServerMove(std::size_t old_servers, std::size_t new_servers)
+      : other_old_servers_(start_old_servers(old_servers - 1)),
+        servers_(start_servers(new_servers)),
+        time_({}, all_servers()) {
+    // The servers have only just started, and their uptime cannot be advanced.
+    std::string configuration = recipe_config() + "min-uptime = 0\n";
+    for (const auto& server : other_old_servers_)
+      configuration += "redis = " + server->url(":" + sandbox_.password()) + "\n";
+    for (const std::string& host : kHosts)
+      sandbox_.write("/etc/" + host + ".conf", configuration, 0640);
   }
+
+  void kill_an_old_server() { other_old_servers_.back()->kill9(); }
+  RedisServer& source() { return sandbox_.server(); }
 
   /// Runs `script` on `host`, which has its own configuration files.
   Launch on(const std::string& host, const std::string& script) {
@@ -95,12 +102,16 @@ class ServerMove {
     start_jobs({"web3"});
     CHECK_SAFETY(count(log("frequent"), "enter") == 2);
     CHECK_SAFETY(log("unused").empty());
+    // The forgotten host's monitor sees only paused jobs, and only --check shows the reason.
+    CHECK(run("web3", "redlock-run -q --history --overdue 0 2>&1") == "");
+    CHECK(contains(run("web3", "redlock-run --check || :"), "lock-server"));
     start_jobs(kHosts);
     CHECK(count(log("frequent"), "enter") == 3);
 
     follow("web3", "mv ");
     start_jobs(kHosts);
     sandbox_.server().stop();
+    for (const auto& server : other_old_servers_) server->stop();
     for (const auto& server : servers_) {
       server->kill9();
       server->restart();
@@ -139,6 +150,15 @@ class ServerMove {
   /// Polled, so that hosts keep starting a time that was done before the move.
   inline static const std::string kNightly = "--schedule '30 2 * * *' --max-delay inf";
 
+  std::vector<std::unique_ptr<RedisServer>> start_old_servers(std::size_t number) const {
+    std::vector<std::unique_ptr<RedisServer>> servers;
+    for (std::size_t i = 0; i < number; ++i) {
+      const std::string address = "127.0.1." + std::to_string(i + 1);
+      servers.push_back(std::make_unique<RedisServer>(sandbox_.server_at(address)));
+    }
+    return servers;
+  }
+
   std::vector<std::unique_ptr<RedisServer>> start_servers(std::size_t number) {
     sandbox_.write("/srv/go", "");
     // The default delays each copy by 5 s. 1 s still exposes a step that does not wait for it.
@@ -157,6 +177,7 @@ class ServerMove {
 
   std::vector<RedisServer*> all_servers() {
     std::vector<RedisServer*> all{&sandbox_.server()};
+    for (const auto& server : other_old_servers_) all.push_back(server.get());
     for (const auto& server : servers_) all.push_back(server.get());
     return all;
   }
@@ -195,6 +216,7 @@ class ServerMove {
 
   Sandbox sandbox_{"root"};
   const TempDir logs_;
+  const std::vector<std::unique_ptr<RedisServer>> other_old_servers_;
   const std::vector<std::unique_ptr<RedisServer>> servers_;
   VirtualTime time_;
   std::int64_t elapsed_ = 0;
@@ -204,7 +226,20 @@ TEST_CASE("a move to one or three other servers repeats no work and keeps the pa
   SKIP_UNLESS(is_privileged());
   for (const std::size_t new_servers : all_or_sample<std::size_t>({1, 3}, 1)) {
     CAPTURE(new_servers);
-    ServerMove move(new_servers);
+    ServerMove move(1, new_servers);
+    move.prepare_and_pause();
+    move.follow("web1", "REPLICAOF");
+    move.switch_and_resume();
+    move.check_each_ran_once();
+  }
+}
+
+TEST_CASE("a move from a quorum repeats no work and keeps the pauses, even if one server is down") {
+  SKIP_UNLESS(is_privileged());
+  for (const bool is_one_down : all_or_sample<bool>({false, true}, 1)) {
+    CAPTURE(is_one_down);
+    ServerMove move(3, 3);
+    if (is_one_down) move.kill_an_old_server();
     move.prepare_and_pause();
     move.follow("web1", "REPLICAOF");
     move.switch_and_resume();
@@ -214,15 +249,45 @@ TEST_CASE("a move to one or three other servers repeats no work and keeps the pa
 
 TEST_CASE("a move without REPLICAOF repeats no work and keeps the pauses") {
   SKIP_UNLESS(is_privileged());
-  ServerMove move(1);
-  move.restrict_new_servers();
-  move.prepare_and_pause();
-  // The manual's block has one example of each kind of job.
-  move.run("web1", "export REDLOCK_RUN_CONFIG=/etc/redlock-run.new\nredlock-run " +
-                       ServerMove::kFrequent + " frequent true; redlock-run --pause inf unused");
-  move.follow("web1", "--config", "Move without REPLICAOF");
-  move.switch_and_resume();
-  move.check_each_ran_once();
+  for (const std::size_t servers : all_or_sample<std::size_t>({1, 3}, 1)) {
+    CAPTURE(servers);
+    ServerMove move(servers, servers);
+    move.restrict_new_servers();
+    move.prepare_and_pause();
+    // The manual's block has one example of each kind of job.
+    move.run("web1", "export REDLOCK_RUN_CONFIG=/etc/redlock-run.new\nredlock-run " +
+                         ServerMove::kFrequent + " frequent true; redlock-run --pause inf unused");
+    move.follow("web1", "--config", "Move without REPLICAOF");
+    move.switch_and_resume();
+    move.check_each_ran_once();
+  }
+}
+
+TEST_CASE("during a move, only ps shows a waiting run, and another prefix needs its own pause") {
+  SKIP_UNLESS(is_privileged());
+  ServerMove move(1, 1);
+  const std::string other = "export REDLOCK_RUN_PREFIX=other:\n";
+  const std::string pause = code_block(kServersPage, "Move to other servers", "--pause inf");
+  move.run("web1", "redlock-run job true\n" + other + "redlock-run job true");
+  move.follow("web1", "--check");
+  move.run("web1", pause);
+
+  const std::string list = code_block(kServersPage, "Move to other servers", "--list");
+  const std::string seen =
+      move.run("web1", other + "redlock-run job -- env -u REDLOCK_RUN_PREFIX " + list);
+  CHECK(lines_of(seen).size() == 1);  // only the header
+  move.run("web1", other + pause);
+  CHECK_REFUSED(move.on("web1", other + "redlock-run job true").run());
+
+  Run waiting = move.on("web1", "exec redlock-run -w inf job true").start();
+  waiting.run_until([&move] { return move.source().exists("{lock:job}:waiters"); });
+  for (const char* step : {"REPLICAOF", "mv ", "--resume"}) move.follow("web1", step);
+  CHECK(!contains(move.run("web1", list), "job"));
+  move.run("web1", "redlock-run job true");
+  const std::string ps = code_span(kServersPage, "Move to other servers", "ps -C");
+  const std::string pids = "\n" + move.run("web1", ps + " | awk '{print $1}'");
+  CHECK(contains(pids, "\n" + std::to_string(waiting.pid()) + "\n"));
+  CHECK(!waiting.ended());
 }
 
 }  // namespace

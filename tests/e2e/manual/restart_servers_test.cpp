@@ -35,6 +35,8 @@ class ThreeServers {
     return result.out;
   }
 
+  Launch shell(const std::string& script) const { return sandbox_.shell(script); }
+
   /// The output of the commands that precede a restart.
   std::string inspect() const {
     return run(code_block(kServersPage, "Restart the servers", "--list"));
@@ -93,6 +95,24 @@ TEST_CASE("the steps for a restart find what a server has missed, and interrupt 
     server.restart_empty();
   }
   site.finish(job);
+}
+
+TEST_CASE("a missed --break of a running job with --min-hold blocks it until it is repeated") {
+  SKIP_UNLESS(is_privileged());
+  ThreeServers site;
+  Run job = site.shell("exec redlock-run --ttl 10s --min-hold 1h job -- sleep 600").start();
+  job.run_until([&site] { return contains(site.inspect(), " 3 of 3"); });
+  REQUIRE(wait_until([&site] { return site.servers[2].pttl(kJobKey) > 60'000; }));
+
+  site.servers[2].kill9();
+  site.run("redlock-run --break job --yes");
+  CHECK_EXIT(job.wait(), exit_with(122));
+  site.servers[2].restart();
+
+  CHECK_EXIT(site.shell("redlock-run --connect-timeout 3s job true").run(), exit_with(69));
+  CHECK(contains(site.inspect(), " 1 of 3"));
+  REQUIRE(site.run("redlock-run --status job").starts_with("job: free"));
+  site.run("redlock-run --break job --yes; redlock-run job true");
 }
 
 }  // namespace
