@@ -1,6 +1,7 @@
 #include "client/notice_vote.h"
 
 #include <algorithm>
+#include <chrono>
 #include <list>
 #include <optional>
 
@@ -12,6 +13,8 @@ namespace {
 
 /// Follows the reporter in a copy: a notice that was restored on a server that lacked it.
 constexpr char kCopySuffix = '+';
+/// Processes that cron starts in the same minute can reach the servers in different orders.
+constexpr Seconds kSimultaneous = std::chrono::minutes(1);
 
 using Requests = std::vector<store::NoticeRequest>;
 /// The requests for each server, by its index.
@@ -67,6 +70,23 @@ bool has_only_copies(const std::list<NoticeUpdate>& updates, std::size_t positio
   return is_taken;
 }
 
+/// See NoticeVote::lacking. All processes must use the same length for the quiet period.
+std::map<std::size_t, std::string> lacking_servers(const std::list<NoticeUpdate>& updates,
+                                                   std::size_t position,
+                                                   const store::Reporter& candidate) {
+  std::map<std::size_t, std::string> servers;
+  bool has_earlier = false;
+  for (const NoticeUpdate& update : updates) {
+    const std::optional<store::Reporter>& reporter = update.replies[position].reporter;
+    if (reporter == candidate) servers[update.server_index] = update.server;
+    if (reporter && reporter->quiet_until < candidate.quiet_until - kSimultaneous)
+      has_earlier = true;
+  }
+
+  if (!has_earlier) servers.clear();
+  return servers;
+}
+
 }  // namespace
 
 std::vector<NoticeVote> vote_on_notices(BatchClient& client, const Requests& requests,
@@ -94,6 +114,7 @@ std::vector<NoticeVote> vote_on_notices(BatchClient& client, const Requests& req
     const auto failures =
         static_cast<std::size_t>(std::count(replies.begin(), replies.end(), std::nullopt));
     votes[i].is_stored = failures < std::min(replies.size(), core::quorum_of(servers));
+    votes[i].lacking = lacking_servers(updates, i, candidate);
 
     const store::Reporter reporter = has_only_copies(updates, i, candidate)
                                          ? candidate

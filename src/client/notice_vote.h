@@ -17,6 +17,9 @@ struct NoticeVote {
   bool is_reporter = true;
   /// "SERVER: REASON" for each server that has failed to store the notice, by its index.
   std::map<std::size_t, std::string> errors = {};
+  /// The name of each server that has lacked a notice which another has had for over a minute, by
+  /// its index. The vote stores the notice there, so only one process learns of that.
+  std::map<std::size_t, std::string> lacking = {};
   /// One of the `errors` is new, and may be due to a restart or a failover; see is_outage().
   bool has_outage = false;
   /// False if no server has stored the notice, or if a quorum has failed to.

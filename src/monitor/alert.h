@@ -12,8 +12,9 @@
 namespace redlock::monitor {
 
 struct Alert {
-  /// The line to print; printable, and without a newline.
-  std::string text;
+  /// The line to print; printable, and without a newline. If it is empty, --remind only stores the
+  /// alert, so that no later check prints it.
+  std::string text = {};
   /// Identifies the problem among those of the job, whatever `text` says. Empty if the line needs
   /// no attention, as for a job that passes; -q omits such a line.
   std::string topic = {};
@@ -21,6 +22,8 @@ struct Alert {
   std::optional<LockKey> job = {};
   /// When the problem began, if that is known. An earlier report does not suppress it.
   std::optional<WallTime> since = {};
+  /// Whether this is an event, which --remind prints once, instead of a problem that lasts.
+  bool is_event = false;
   /// Whether this is a job's result, which goes to stdout. Other alerts are logged.
   bool is_result = false;
   /// Whether another check has printed this alert recently, so that -q omits it.

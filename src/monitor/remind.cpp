@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <chrono>
 #include <set>
+#include <utility>
 
 #include "base/wall_time.h"
 #include "client/notice_vote.h"
@@ -15,9 +16,9 @@
 namespace redlock::monitor {
 namespace {
 
-/// The topic of the one-time alert that this check has no stored state.
+/// The topic of the alerts that the servers, or some of them, lack the state of this check.
 constexpr const char* kFirstCheck = "first check";
-/// The quiet period of an alert that is never repeated.
+/// The quiet period of an event.
 constexpr Seconds kForever = std::chrono::days(100 * 365);
 /// A quiet period ends up to this much early, because cron starts each check with a
 /// different delay. Otherwise a daily check with --remind 1d would skip every other day.
@@ -53,7 +54,7 @@ std::vector<client::NoticeVote> vote(const config::Config& config, client::Batch
   std::vector<store::NoticeRequest> requests;
   for (const Alert* const alert : alerts) {
     const std::uint64_t cause = store::stable_hash(check + ' ' + alert->topic);
-    const Seconds period = alert->topic == kFirstCheck ? kForever : quiet;
+    const Seconds period = alert->is_event ? kForever : quiet;
     requests.push_back({.key = alert->job.value_or(check_key(config)),
                         .notice = {.cause = fmt::format("remind:{:016x}", cause), .time = now},
                         .candidate = {now + period, run},
@@ -65,31 +66,46 @@ std::vector<client::NoticeVote> vote(const config::Config& config, client::Batch
   };
   std::vector<client::NoticeVote> votes = send();
   // The same requests can be repeated: a server that has taken the candidate names it again.
-  while (wait.before_voting_again(votes)) votes = send();
+  // However, a server that has lacked a notice no longer shows that.
+  while (wait.before_voting_again(votes)) {
+    std::vector<client::NoticeVote> earlier = std::exchange(votes, send());
+    for (std::size_t i = 0; i < votes.size(); ++i) votes[i].lacking.merge(earlier[i].lacking);
+  }
 
   for (std::size_t i = 0; i < votes.size(); ++i) alerts[i]->is_repeat = !votes[i].is_reporter;
   return votes;
 }
 
-/// Returns the alert for a first check, if it applies. Storing it also finds the servers that can
-/// be read but not written; they get an alert, and are added to `failing`.
+/// Returns the alert for a first check, if it applies. Storing it also finds the servers that have
+/// lost their data, and those that can be read but not written. Each gets an alert, and the latter
+/// are added to `failing`.
 std::vector<Alert> store_first_check(const config::Config& config, client::BatchClient& client,
                                      OutageWait& wait, std::size_t job_count,
                                      std::set<std::size_t>& failing) {
-  Alert first{fmt::format("this check has no earlier state, because it is new or the servers have "
-                          "lost their data; it covers {} job{}",
-                          job_count, job_count == 1 ? "" : "s"),
-              kFirstCheck};
+  Alert first{.text = fmt::format("this check has no earlier state, because it is new or the "
+                                  "servers have lost their data; it covers {} job{}",
+                                  job_count, job_count == 1 ? "" : "s"),
+              .topic = kFirstCheck,
+              .is_event = true};
   const client::NoticeVote result = vote(config, client, wait, {&first}, failing).front();
+
+  std::vector<Alert> alerts;
+  for (const auto& [index, server] : result.lacking) {
+    alerts.push_back({server + " lacks the state of this check, so it has lost its data, is new, "
+                               "or was unavailable during the first check; to restore the data, "
+                               "see \"Replace a server\" in redlock-run-servers(7)",
+                      kFirstCheck});
+  }
+
   if (!result.is_stored) {
     first.text = fmt::format(
         "cannot store the state of --remind, so every check prints this: {}; see --check, and "
         "PERMISSIONS in redlock-run-servers(7)",
         result.errors.rbegin()->second);
-    return {first};
+    alerts.push_back(first);
+    return alerts;
   }
 
-  std::vector<Alert> alerts;
   if (!first.is_repeat) alerts.push_back(first);
   for (const auto& [index, error] : result.errors) {
     const bool is_new = failing.insert(index).second;

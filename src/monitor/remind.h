@@ -15,7 +15,7 @@ namespace redlock::monitor {
 
 /// Stores the `alerts` of a check that has covered `job_count` jobs, and sets `is_repeat` of each.
 /// After a complete `listing`, it also adds an alert for a first check, and one for each server
-/// that refuses writes.
+/// that has lost its data or refuses writes.
 void mark_repeats(const config::Config& config, client::BatchClient& client, OutageWait& wait,
                   const job::ListingResult& listing, std::size_t job_count,
                   std::vector<Alert>& alerts);

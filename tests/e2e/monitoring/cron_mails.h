@@ -29,6 +29,11 @@ inline const std::string kNoState =
     phrase::kNoEarlierState + ", because it is new or the servers have lost their data; it covers ";
 inline const std::string kBlocked = phrase::kWasSkipped + ": " + phrase::kTakenByOtherWork;
 
+/// The start of the line about a server that has lost its data.
+inline std::string lacks_state(const RedisServer& server) {
+  return server.name() + " lacks the state of this check";
+}
+
 inline Args operator+(Args args, const Args& more) {
   args.append_range(more);
   return args;

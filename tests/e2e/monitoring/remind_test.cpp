@@ -357,7 +357,7 @@ TEST_CASE("a dead server of a quorum is reported twice a day, with status 0") {
     CHECK(mails_at(time, 12 * kHour, 0, line) == Mails{});
     CHECK(mails_at(time, 13 * kHour, 0, line) == mails);
     VirtualTime::restart_empty(quorum[1]);
-    CHECK(mails_at(time, 26 * kHour, 0, line) == Mails{});
+    check_one_mail(mails_at(time, 26 * kHour, 0, line), {lacks_state(quorum[1])});
     quorum[2].kill9();
     check_one_mail(mails_at(time, 27 * kHour, 0, line), {quorum[2].name()});
   }
@@ -396,20 +396,21 @@ TEST_CASE("an empty server and a dead one cause neither further reports nor sile
         for (const std::string& mail : mails_at(time, hour * kHour + 40 * kMinute, 1)) {
           for (const std::string& line : lines_of(mail)) {
             const bool is_server = contains(line, dead.name()) && contains(line, kStillQuorum);
-            mailed[is_server ? "server" : line.substr(0, line.find(" by "))] +=
-                " " + std::to_string(hour);
+            std::string problem = is_server ? "server" : line.substr(0, line.find(" by "));
+            if (contains(line, lacks_state(quorum[empty]))) problem = "empty";
+            mailed[problem] += " " + std::to_string(hour);
           }
         }
       }
       Mails summary;
       for (const auto& [problem, hours] : mailed) summary.push_back(problem + hours);
-      CHECK(summary == Mails{"failed: overdue 1 13 25", "job: overdue 1 13 25",
+      CHECK(summary == Mails{"empty 3", "failed: overdue 1 13 25", "job: overdue 1 13 25",
                              death == 3 ? "server 3 15 27" : "server 5 17 29", "skip 1 13 25"});
     }
   }
 }
 
-TEST_CASE("servers that lose their data one after another are reported when the last one has") {
+TEST_CASE("servers that lose their data one after another are each named, and then the loss") {
   Quorum quorum(3);
   VirtualTime time = time_of(quorum);
   cron(time, "monthly", kMonthly, 1);
@@ -424,8 +425,9 @@ TEST_CASE("servers that lose their data one after another are reported when the 
     time.advance_to(hour);
     cron(time, "hourly", "30 * * * *");
     // The third restart loses the last record of the failed job.
-    const Mails mails = mails_at(time, hour + 20 * kMinute, restarts < 3 ? 1 : 0);
-    CHECK(mails == (restarts % 3 == 0 ? Mails{"redlock-run: " + kNoState + "1 job\n"} : Mails{}));
+    std::vector<std::string> lines{lacks_state(quorum[restarts % 3])};
+    if (restarts % 3 == 0) lines.push_back(kNoState + "1 job");
+    check_one_mail(mails_at(time, hour + 20 * kMinute, restarts < 3 ? 1 : 0), lines);
   }
 }
 
