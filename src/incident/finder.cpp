@@ -119,7 +119,7 @@ std::optional<Incident> paused_time(const EndedRun& run) {
   // are new incidents if the pause ends in time for another start.
   const bool ends_in_time = run.now + run.lease.last_held()->holder.remaining < run.lease.late_at();
   const bool may_start_again = config::is_polled(run.config.lock) && ends_in_time;
-  const store::Notice notice{.cause = "paused",
+  const store::Notice notice{.cause = store::kPausedCause,
                              .subject = (may_start_again ? "paused:" : "") + occurrence.id};
 
   const core::StartDetails& times = occurrence.details;

@@ -1,5 +1,9 @@
 #include "incident/incident.h"
 
+#include <chrono>
+
+#include "base/wall_time.h"
+
 namespace redlock::incident {
 namespace {
 

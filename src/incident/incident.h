@@ -2,20 +2,15 @@
 // rules for when it is reported; incident/finder.h decides which incidents a run has observed.
 #pragma once
 
-#include <chrono>
 #include <cstddef>
 #include <string>
 #include <vector>
 
-#include "base/wall_time.h"
 #include "config/config.h"
 #include "store/incident_notices.h"
 #include "store/schedule_marks.h"
 
 namespace redlock::incident {
-
-/// How long a cause is not reported again; under a day, so that a nightly job reports every night.
-inline constexpr Seconds kQuietPeriod = std::chrono::hours(12);
 
 struct Incident {
   store::Notice notice;

@@ -101,6 +101,8 @@ struct RunHistory {
   std::optional<Run> last_failure = {};
   /// The notices of dropped occurrences, the latest first.
   std::vector<store::Notice> skipped = {};
+  /// The notices of scheduled times that a pause has skipped, the latest first.
+  std::vector<store::Notice> paused = {};
   /// If false, no quorum could be read, and runs may be missing.
   bool is_complete = true;
 

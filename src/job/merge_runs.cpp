@@ -282,15 +282,15 @@ void limit_runs(std::vector<Run>& runs) {
   }
 }
 
-void add_skipped(std::vector<store::Notice>& skipped, const store::Notice& notice) {
+void add_notice(std::vector<store::Notice>& notices, const store::Notice& notice) {
   const auto is_same = [&notice](const store::Notice& known) {
     return known.subject == notice.subject && known.cause == notice.cause;
   };
-  if (notice.kind == store::Notice::Kind::other || std::ranges::any_of(skipped, is_same)) return;
+  if (std::ranges::any_of(notices, is_same)) return;
 
   const auto position =
-      std::ranges::upper_bound(skipped, notice.time, std::greater(), &store::Notice::time);
-  skipped.insert(position, notice);
+      std::ranges::upper_bound(notices, notice.time, std::greater(), &store::Notice::time);
+  notices.insert(position, notice);
 }
 
 }  // namespace
@@ -317,7 +317,11 @@ RunHistory merge_runs(const Job& job, const JobCopies& copies, const Now& now) {
 
   for (Run& run : history.runs) run.occurrence = occurrence_of(run.id, copies);
   for (const JobCopy* copy : readable) {
-    for (const store::Notice& notice : copy->record.notices) add_skipped(history.skipped, notice);
+    for (const store::Notice& notice : copy->record.notices) {
+      if (notice.kind != store::Notice::Kind::other) add_notice(history.skipped, notice);
+      if (notice.cause == store::kPausedCause && !notice.subject.empty())
+        add_notice(history.paused, notice);
+    }
   }
   return history;
 }

@@ -79,6 +79,21 @@ std::string retry_option(const core::Starts& starts) {
   return fmt::format("--attempts {}", starts.size() + 1);
 }
 
+std::string repeated_start_advice(std::string_view host) {
+  return fmt::format(
+      "unless this run is manual, the crontab or timer has more times than --schedule, two jobs "
+      "share this NAME, or two hosts have the name '{}'; if the extra starts are intended "
+      "(polling), add --max-delay inf",
+      printable(host));
+}
+
+std::string either_day_advice(std::string_view portable_schedule) {
+  return fmt::format(
+      "both day fields must match, but Kubernetes and some other schedulers accept either (to run "
+      "at those times, use '{}')",
+      portable_schedule);
+}
+
 std::string already_done_text(const config::LockConfig& lock, std::string_view details) {
   return fmt::format("already done: {} ran {}; to run it again, {}",
                      occurrence_name(lock.occurrence.id), details, forget_advice(lock));

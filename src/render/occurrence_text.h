@@ -27,6 +27,18 @@ std::string ending_text(const core::Start& start);
 std::string forget_advice(const config::LockConfig& lock);
 /// The option that permits one more attempt after the `starts` that count: "--attempts 2".
 std::string retry_option(const core::Starts& starts);
+/// The causes of a repeated start on `host`, and how to allow it.
+std::string repeated_start_advice(std::string_view host);
+/// What to do about an occurrence that was started under another schedule.
+inline constexpr const char* kOtherScheduleAdvice =
+    "give each job its own NAME, and use the same schedule on all hosts";
+/// Why a scheduler starts a job at further times, and how to run it then.
+std::string either_day_advice(std::string_view portable_schedule);
+/// How to make up for a scheduled time that a pause has skipped.
+inline constexpr const char* kPausedTimeAdvice =
+    "unless a later start runs this occurrence, start the job's command line by hand, without "
+    "--max-delay, once this pause has ended";
+
 /// The message for a skipped run: "already done: occurrence 'ID' ran DETAILS; to run it again...".
 std::string already_done_text(const config::LockConfig& lock, std::string_view details);
 /// The message for an occurrence that has no attempts left, given the starts that count.

@@ -67,12 +67,10 @@ std::string paused_text(const config::LockConfig& lock, const core::Lease& lease
 
 std::string paused_time_text(const config::LockConfig& lock, const core::Lease& lease,
                              TimePoint now) {
-  return fmt::format(
-      "{} was not started, and the job is not due again until {}; unless a later start runs this "
-      "occurrence, start the job's command line by hand, without --max-delay, once this pause has "
-      "ended: {}",
-      render::occurrence_name(lock.occurrence.id), local_time(lock.occurrence.details.next_due),
-      render::holder_text(lease, lock.slot_keys, now));
+  return fmt::format("{} was not started, and the job is not due again until {}; {}: {}",
+                     render::occurrence_name(lock.occurrence.id),
+                     local_time(lock.occurrence.details.next_due), render::kPausedTimeAdvice,
+                     render::holder_text(lease, lock.slot_keys, now));
 }
 
 std::string late_text(const config::OccurrenceConfig& occurrence, std::size_t starts,
@@ -107,29 +105,23 @@ std::string failed_text(const config::LockConfig& lock, const FailedAttempt& att
 
 std::string other_schedule_text(const config::OccurrenceConfig& occurrence,
                                 const core::Start& start) {
-  const std::string reason = fmt::format(
-      "it was started {} under a different schedule, '{}' instead of '{}'; give each "
-      "job its own NAME, and use the same schedule on all hosts",
-      render::origin_text(start), printable(start.details.schedule), occurrence.details.schedule);
+  const std::string reason =
+      fmt::format("it was started {} under a different schedule, '{}' instead of '{}'; {}",
+                  render::origin_text(start), printable(start.details.schedule),
+                  occurrence.details.schedule, render::kOtherScheduleAdvice);
   return skipped_text(occurrence, reason);
 }
 
 std::string either_day_text(std::string_view schedule, const schedule::EitherDayTime& time) {
-  return fmt::format(
-      "the start at {} was skipped, because it is not a time of '{}': both day fields "
-      "must match, but Kubernetes and some other schedulers accept either (to run at "
-      "those times, use '{}')",
-      local_time(time.due), schedule, time.portable_text);
+  return fmt::format("the start at {} was skipped, because it is not a time of '{}': {}",
+                     local_time(time.due), schedule, render::either_day_advice(time.portable_text));
 }
 
 std::string repeated_start_text(std::string_view id, const core::Start& start,
                                 std::string_view host) {
-  return fmt::format(
-      "repeated start skipped: this host already started {} at {}; unless this run is "
-      "manual, the crontab or timer has more times than --schedule, two jobs share "
-      "this NAME, or two hosts have the name '{}'; if the extra starts are intended "
-      "(polling), add --max-delay inf",
-      render::occurrence_name(id), local_time(start.began()), printable(host));
+  return fmt::format("repeated start skipped: this host already started {} at {}; {}",
+                     render::occurrence_name(id), local_time(start.began()),
+                     render::repeated_start_advice(host));
 }
 
 std::string server_clock_text(Seconds offset) {

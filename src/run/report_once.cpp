@@ -45,7 +45,7 @@ void report_once(const config::Config& config, const ProcessContext& context,
   if (incidents.all.empty()) return;
 
   // A report on a terminal reaches no mailbox, so it must not suppress that of a later run.
-  const Seconds quiet_period = ::isatty(STDERR_FILENO) == 1 ? Seconds(0) : incident::kQuietPeriod;
+  const Seconds quiet_period = ::isatty(STDERR_FILENO) == 1 ? Seconds(0) : store::kQuietPeriod;
   std::vector<store::NoticeRequest> requests;
   for (const incident::Incident& incident : incidents.all) {
     const store::Reporter self{incident.notice.time + quiet_period, incidents.run};

@@ -12,8 +12,7 @@ constexpr Seconds kMaxStartDelay{120};
 
 }  // namespace
 
-std::optional<EitherDayTime> find_either_day_time(const Expression& expression,
-                                                  const UtcOffset& utc_offset, WallTime now) {
+std::optional<Expression> with_either_day(const Expression& expression) {
   // Schedulers cannot disagree about a calendar expression, because only systemd reads it.
   if (expression.dst_rule != DstRule::cron || !expression.requires_both_day_fields())
     return std::nullopt;
@@ -25,12 +24,18 @@ std::optional<EitherDayTime> find_either_day_time(const Expression& expression,
       return std::nullopt;
     fields[i].is_wildcard = false;
   }
-  const Expression either = Expression::from_fields(fields).value();
+  return Expression::from_fields(fields).value();
+}
 
-  const Occurrence theirs = current_occurrence(either, utc_offset, now);
+std::optional<EitherDayTime> find_either_day_time(const Expression& expression,
+                                                  const UtcOffset& utc_offset, WallTime now) {
+  const std::optional<Expression> either = with_either_day(expression);
+  if (!either) return std::nullopt;
+
+  const Occurrence theirs = current_occurrence(*either, utc_offset, now);
   const bool is_additional = theirs.due > current_occurrence(expression, utc_offset, now).due;
   if (!is_additional || now - theirs.due > kMaxStartDelay) return std::nullopt;
-  return EitherDayTime{theirs.id, theirs.due, canonical_text(either)};
+  return EitherDayTime{theirs.id, theirs.due, canonical_text(*either)};
 }
 
 }  // namespace redlock::schedule

@@ -22,6 +22,10 @@ struct EitherDayTime {
   std::string portable_text;
 };
 
+/// `expression` as read by a scheduler that accepts either day field; nullopt if all schedulers
+/// agree about it.
+std::optional<Expression> with_either_day(const Expression& expression);
+
 /// The EitherDayTime that explains a start at `now`, if any. The start may be up to kLookAhead
 /// early or two minutes late. If all schedulers agree about `expression`, returns nullopt without
 /// calling `utc_offset`.

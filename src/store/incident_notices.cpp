@@ -77,14 +77,16 @@ std::vector<Notice> parse_notices(std::string_view text) {
   std::vector<Notice> notices;
   while (!text.empty()) {
     std::string_view fields = take_field(text, "\t");
-    // Skip the reporter and the end of the quiet period, which only add_notice.lua needs.
-    for (const char* const separator : {"@", " ", " "}) take_field(fields, separator);
+    // Skip the reporter, which only add_notice.lua needs.
+    for (const char* const separator : {"@", " "}) take_field(fields, separator);
+    const auto quiet_until = parse_integer<std::uint32_t>(take_field(fields, " "));
 
     Notice notice{.cause = take_decoded(fields)};
     notice.subject = take_decoded(fields);
     const auto time = parse_integer<std::uint32_t>(take_field(fields, " "));
     if (!time) continue;
     notice.time = from_unix(*time);
+    if (quiet_until > time) notice.reported = from_unix(*quiet_until) - kQuietPeriod;
 
     const auto* const name = std::ranges::find(kKindNames, take_field(fields, " "));
     if (name != std::end(kKindNames)) notice.kind = static_cast<Notice::Kind>(name - kKindNames);

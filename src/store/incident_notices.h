@@ -2,6 +2,7 @@
 // See "Occurrence record" in store/README.md.
 #pragma once
 
+#include <chrono>
 #include <optional>
 #include <string>
 
@@ -12,6 +13,13 @@
 #include "redis/reply.h"
 
 namespace redlock::store {
+
+/// How long runs do not report a cause again; under a day, so that a nightly job reports every
+/// night.
+inline constexpr Seconds kQuietPeriod = std::chrono::hours(12);
+/// The Notice::cause of a scheduled time that a pause has skipped. Its kind is `other`, and its
+/// subject ends with the occurrence ID.
+inline constexpr const char* kPausedCause = "paused";
 
 /// A stored incident. None of its texts is sanitized.
 struct Notice {
@@ -38,6 +46,9 @@ struct Notice {
   WallTime time = {};
   /// Stored without its user and note, and only if its run has acquired the lock.
   core::LockValue holder = {};
+  /// Only in a notice that was read: when a run has reported it, or the earlier notice in whose
+  /// quiet period it is. nullopt if nobody has, or only on a terminal.
+  std::optional<WallTime> reported = {};
 };
 
 /// The Notice::holder for the run of `start`.

@@ -14,6 +14,7 @@
 #include <string>
 #include <vector>
 
+#include "e2e/monitoring/cron_mails.h"
 #include "e2e/virtual_time.h"
 #include "support/base/temp_dir.h"
 #include "support/program/phrases.h"
@@ -87,7 +88,7 @@ struct Overrun {
 };
 
 constexpr Overrun kOverruns[] = {
-    // Every run ends within the tolerance, so only the runs report it.
+    // Every run ends within the tolerance, so the job has no alarm.
     {{at(4, 2, 10), at(7, 2, 10)}, kSyncInterval + 8},
     // One run hangs until after the next freeze.
     {{at(15, 10, 10), at(15, 10, 11)}, 30 * kHour + 8},
@@ -140,8 +141,16 @@ struct Problem {
   std::vector<Time> mails = {};
 };
 
+/// The period of the first check that follows the tolerance after `time`.
+constexpr Period after_tolerance(Time time) {
+  return {time + kTolerance, time + kTolerance + kCheckInterval};
+}
+
 /// What has to be mailed. This follows from the events above, and not from any output.
-std::vector<Problem> make_problems(const std::string& dead_server) {
+std::vector<Problem> make_problems(const std::string& empty_server,
+                                   const std::string& dead_server) {
+  const std::string is_empty = " lacks the state of this check";
+  const Time paused_payroll = at(9, 14, 5);
   std::vector<Problem> problems{
       {Reporter::check, phrase::kNoEarlierState, {kMonth.begin, kMonth.begin + 1}},
       {Reporter::check, "invoices: " + phrase::kOverdueBy, {kFailure + kTolerance, kMonth.end}},
@@ -151,16 +160,19 @@ std::vector<Problem> make_problems(const std::string& dead_server) {
       {Reporter::check, "export: " + phrase::kOverdueBy, {kBroken.begin + kTolerance, kBroken.end}},
       {Reporter::runs, phrase::kHasFailed + "3 in attempt 1; ", kFlaky},
       {Reporter::runs, phrase::kHasFailed + "3, and no attempt is left", kBroken},
-      {Reporter::runs, "the job is not due again until", {at(9, 14, 5), at(9, 14, 6)}},
+      {Reporter::runs, "the job is not due again until", {paused_payroll, paused_payroll + 1}},
+      {Reporter::check, "payroll: a start was skipped", after_tolerance(paused_payroll)},
+      {Reporter::check, empty_server + is_empty, {kRestart, kRestart + kCheckInterval}},
+      {Reporter::check, dead_server + is_empty, {kOutage.end, kOutage.end + kCheckInterval}},
       {Reporter::check, dead_server, kOutage},
   };
   for (const Overrun& overrun : kOverruns) {
     const Time first_skip = overrun.starts.begin + kSyncInterval;
     const Time end = overrun.starts.end + overrun.duration;
     problems.push_back({Reporter::runs, phrase::kTakenByOtherWork, {first_skip, end}});
-    if (overrun.duration > kSyncInterval + kTolerance)
-      problems.push_back(
-          {Reporter::check, "sync: " + phrase::kOverdueBy, {first_skip + kTolerance, end}});
+    const bool is_overdue = overrun.duration > kSyncInterval + kTolerance;
+    const std::string text = is_overdue ? phrase::kOverdueBy : "a start was skipped";
+    problems.push_back({Reporter::check, "sync: " + text, {first_skip + kTolerance, end}});
   }
   return problems;
 }
@@ -320,7 +332,7 @@ class Fleet {
   VirtualTime time_{servers_.arguments(), {&servers_[0], &servers_[1], &servers_[2]}};
   const TempDir directory_;
   const std::vector<Job> jobs_ = make_jobs();
-  std::vector<Problem> problems_ = make_problems(servers_[1].name());
+  std::vector<Problem> problems_ = make_problems(servers_[0].name(), servers_[1].name());
   Time now_ = kMonth.begin;
   Time advanced_to_ = kMonth.begin;
   /// The last freeze, end of a freeze, or restart.
@@ -361,8 +373,13 @@ TEST_CASE("in a month, each problem is mailed promptly and at most twice a day, 
 
 TEST_CASE("in a month, a healthy fleet with retries, polls and deployments sends no mail") {
   SKIP_UNLESS(full_size());
-  RedisServer server;
-  VirtualTime time(server);
+  std::size_t size = 1;
+  SUBCASE("one server") {}
+  SUBCASE("three servers") {
+    size = 3;
+  }
+  Quorum servers(size);
+  VirtualTime time = remind::time_of(servers);
   const VirtualTime::Args check{"-q", "--history", "--overdue", "15m", "--remind", "12h"};
   const std::vector<VirtualTime::Args> lines{
       {"-q", "--schedule", "30 2 * * *", "nightly", "true"},

@@ -1,0 +1,19 @@
+// Repeats what runs have reported about skipped starts. A skip often leaves its job without an
+// alarm, and the mail of jobs is often discarded.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "base/time.h"
+#include "job/job.h"
+#include "monitor/alert.h"
+
+namespace redlock::monitor {
+
+/// One event for each cause of which a run has recently reported a skip. A report counts only after
+/// `tolerance`, when it is known whether the skip has made the job overdue. The text starts with
+/// `label`, or is empty if the skip needs no attention of its own.
+std::vector<Alert> skip_alerts(const job::Job& job, Duration tolerance, const std::string& label);
+
+}  // namespace redlock::monitor
