@@ -209,7 +209,7 @@ TEST_CASE("every crontab line for a scheduled job uses -q, --schedule and -c, an
   for (const std::string& line : lines_of(text)) {
     const std::size_t program = line.find("redlock-run ");
     if (program == std::string::npos || line.find(" * * * ") > program) continue;
-    if (contains(line, " --history ")) continue;
+    if (contains(line, " --history ") || contains(line, " --status ")) continue;
     ++seen;
     CAPTURE(line);
     CHECK(contains(line, "redlock-run -q --schedule '"));
@@ -238,8 +238,8 @@ TEST_CASE("every crontab example sets the same PATH, which has the system direct
       CHECK_MESSAGE(match.str(1) == expected, path);
     }
   }
-  // The first job on four pages, a file in /etc/cron.d, Ansible and whenever.
-  CHECK(seen == 7);
+  // The first job on four pages, the monitor on two, a job in /etc/cron.d, Ansible and whenever.
+  CHECK(seen == 9);
 }
 
 TEST_CASE("the manual mentions CONFIG REWRITE only to advise against it") {

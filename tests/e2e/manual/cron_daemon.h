@@ -1,13 +1,17 @@
 // Runs a crontab under Debian's cron, with a preloaded clock that skips the wait.
 #pragma once
 
+#include <doctest/doctest.h>
+
 #include <string>
 #include <vector>
 
 #include "support/base/temp_dir.h"
+#include "support/base/wait.h"
 #include "support/manual/document.h"
 #include "support/manual/sandbox.h"
 #include "support/processes/launch.h"
+#include "support/processes/process.h"
 
 namespace redlock::test {
 
@@ -45,6 +49,23 @@ inline Run start_cron(const Sandbox& sandbox, const std::string& crontab, const 
   return Launch(cron_command(sandbox, "TZ=" + zone + "\n" + crontab, host))
       .under(sandbox.command_prefix())
       .start();
+}
+
+/// Waits until the server has received `requests` requests and all cron jobs have exited.
+inline void wait_for_jobs(Sandbox& sandbox, Run& cron, long long requests) {
+  const bool finished = wait_until([&] {
+    return cron.ended() ||
+           (sandbox.server().script_calls() >= requests && children_of(cron.pid()).empty());
+  });
+  REQUIRE_MESSAGE((finished && !cron.ended()), "cron: " << cron.err());
+}
+
+/// Runs the jobs of `crontab` on `host` or a new one, where they send at least `requests` requests.
+inline void run_cron(Sandbox& sandbox, const std::string& crontab, const std::string& zone,
+                     long long requests, const std::string& host = "") {
+  sandbox.server().reset_counters();
+  Run cron = start_cron(sandbox, crontab, zone, host);
+  wait_for_jobs(sandbox, cron, requests);
 }
 
 /// `lines`, after the PATH that the guide prescribes.

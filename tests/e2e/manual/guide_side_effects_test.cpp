@@ -240,6 +240,33 @@ TEST_CASE("guide: the monitor reports a renamed job whose new line is broken") {
   }
 }
 
+TEST_CASE("guide: --status shows a waiting run, which would repeat a renamed job after --resume") {
+  SKIP_UNLESS(is_privileged());
+  Site site;
+  const std::string line = as_nightly("Retries on other hosts", "backup");
+  site.run(guide("Rename a job", "--pause"));
+  Run waiter = site.on("web2", "exec " + line).start();
+  const Launch status =
+      site.on("web1", "redlock-run " + code_span(kGuidePage, "Rename a job", "--status"));
+  waiter.run_until([&status] { return contains(status.run().out, "1 waiting"); });
+  site.run(replace_all(line, " nightly ", " report "));
+
+  std::string expected = "2030-01-07T02:30 web1\n";
+  SUBCASE("it is stopped") {
+    waiter.signal(SIGTERM);
+    waiter.wait();
+    CHECK(wait_until([&status] { return !contains(status.run().out, "waiting"); }));
+  }
+  SUBCASE("it is left") {
+    expected += "2030-01-07T02:30 web2\n";
+  }
+
+  site.run(guide("Retire a job", "--forget"));
+  site.run(code_span(kGuidePage, "Retire a job", "--resume"));
+  waiter.wait();
+  CHECK(site.sandbox.ran() == expected);
+}
+
 TEST_CASE("guide: the monitor reports a new job that never starts only if its schedule is stored") {
   SKIP_UNLESS(is_privileged());
   Site site;

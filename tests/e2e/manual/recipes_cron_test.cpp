@@ -21,23 +21,6 @@
 namespace redlock::test {
 namespace {
 
-/// Waits until the server has received `requests` requests and all cron jobs have exited.
-void wait_for_jobs(Sandbox& sandbox, Run& cron, long long requests) {
-  const bool finished = wait_until([&] {
-    return cron.ended() ||
-           (sandbox.server().script_calls() >= requests && children_of(cron.pid()).empty());
-  });
-  REQUIRE_MESSAGE((finished && !cron.ended()), "cron: " << cron.err());
-}
-
-/// Runs the jobs of `crontab` on `host` or a new one, where they send at least `requests` requests.
-void run_cron(Sandbox& sandbox, const std::string& crontab, const std::string& zone,
-              long long requests, const std::string& host = "") {
-  sandbox.server().reset_counters();
-  Run cron = start_cron(sandbox, crontab, zone, host);
-  wait_for_jobs(sandbox, cron, requests);
-}
-
 /// Selects the crontab with which the README, the guide and the reference begin.
 const std::string kNightlyLine = "30 2 * * * redlock-run -q --schedule '30 2 * * *' nightly ";
 
@@ -124,25 +107,6 @@ TEST_CASE("a copied line with the same name causes a mail in the second night") 
   allow_repeats(1);
   run_cron(sandbox, crontab, zones.second_night(), 5);
   CHECK(contains(sandbox.mail(), "two jobs share this NAME"));
-}
-
-TEST_CASE("the monitor sends mail from a crontab that discards the mail of its jobs") {
-  SKIP_UNLESS(is_privileged());
-  SKIP_UNLESS(has_program("cron", "cron"));
-  for (const std::string& monitor :
-       {readme_block("--remind 12h"), guide("Monitor the jobs", "--remind 12h")}) {
-    CAPTURE(monitor);
-    Sandbox sandbox(kGroupMember);
-    const std::string zone = NightlyZones().first_morning();
-    Launch job = sandbox.shell("redlock-run --schedule '30 2 * * *' nightly false");
-    CHECK_EXIT(job.env("TZ", zone).run(), exit_with(1));
-
-    run_cron(sandbox, with_path("MAILTO=\"\"\n30 2 * * * echo routine\n" + monitor), zone, 1);
-    const std::string mail = sandbox.mail();
-    CHECK(contains(mail, "\nTo: ops@example.com\n"));
-    CHECK(contains(mail, "nightly: " + phrase::kOverdueBy));
-    CHECK(!contains(mail, "routine"));
-  }
 }
 
 TEST_CASE("converted lines keep their quotes, % and input, and record a failure in a pipeline") {

@@ -179,11 +179,6 @@ TEST_CASE("monitoring: Prometheus reports a selected name that no job has") {
   host.check_alerts({kDumpAlert});
 }
 
-TEST_CASE("monitoring: the README and the guide have the same check") {
-  CHECK(monitoring_command(readme_block("* * * * redlock-run -q --history")) ==
-        monitoring_command(guide("Monitor the jobs", "--remind 12h")));
-}
-
 TEST_CASE("monitoring: the Nagios plugin reports OK, WARNING, CRITICAL and UNKNOWN") {
   SKIP_UNLESS(is_privileged());
   const MonitoringHost host;

@@ -96,7 +96,7 @@ TEST_CASE("the guide shows the first mail of the check") {
   SKIP_UNLESS(is_privileged());
   TranscriptHosts hosts;
   prepare_four_jobs(hosts);
-  const std::string command = value_in(readme_block("--remind 12h"), "*/15 * * * * ");
+  const std::string command = value_in(readme_block("--remind 12h"), "*/15 * * * * root ");
   // The redirections stand for cron, which gives the check no terminal.
   const std::string mail = guide("Monitor the jobs", phrase::kNoEarlierState);
   CHECK(hosts.runner.difference("$ " + command + " < /dev/null 2>&1 | cat\n" + mail) == "");
