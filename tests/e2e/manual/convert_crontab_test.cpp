@@ -20,7 +20,7 @@
 namespace redlock::test {
 namespace {
 
-/// Hosts with cron, the README's monitor and a common clock, which starts on January 7, 2030, at
+/// Hosts with cron, a monitor in a crontab, and a common clock, which starts on January 7, 2030, at
 /// 02:30. The jobs in /srv log the day of the month and their host; see Sandbox::ran().
 class CronFleet {
  public:
@@ -84,7 +84,7 @@ class CronFleet {
   /// of the monitor's first check is required, but omitted.
   std::string alarms() {
     advance_minutes(30);
-    run({"monitor"}, readme_block("--overdue"));
+    run({"monitor"}, code_block(kInstallPage, "Without root access", "--overdue"));
 
     const std::string notice = "this check has no earlier state";
     CHECK(contains(sandbox.mail(), notice));
