@@ -82,8 +82,8 @@ class Hosts {
   }
 
   /// The job for an ID instead of a scheduled time, with additional `options`.
-  Launch once_for(const std::string& options = "", const std::string& command = "./job") const {
-    return shell("exec redlock-run --once-for 1 " + options + " billing -- " + command);
+  Launch once_for(const std::string& options = "") const {
+    return shell("exec redlock-run --once-for 1 " + options + " billing -- ./job");
   }
 
   /// Starts a host, and returns once the database executes its statement.

@@ -329,8 +329,8 @@ TEST_CASE(
   check_refused_by_key(database, hosts.once_for().run());
   CHECK(!succeeds("--acknowledge billing"));
   check_refused_by_key(database, hosts.once_for().run());
-  CHECK_EXIT(hosts.once_for("", code_span(kLimitsPage, "Database jobs", "true")).run(),
-             exit_with(0));
+  const std::string remedy = code_span(kLimitsPage, "Database jobs", "true");
+  CHECK_EXIT(hosts.shell(replace_all(remedy, "ID NAME", "1 billing")).run(), exit_with(0));
   CHECK_EXIT(hosts.once_for().run(), exit_with(0));
   CHECK(database.rows() == 4);
 }

@@ -28,7 +28,7 @@ std::string block_with(const std::string& text) {
 /// Step 2 of the README, divided where the procedure interrupts it.
 struct ReadmeSetUp {
   std::string all = readme_block("\nrequirepass ");
-  std::string start = all.substr(0, all.find("redis-cli"));
+  std::string start = lines_of(all).at(0) + "\n" + lines_of(all).at(1) + "\n";
   std::string rest =
       all.substr(all.find(code_span(kServersPage, "Replace a server", "appendonly")));
 };
