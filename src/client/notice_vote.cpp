@@ -90,9 +90,12 @@ std::map<std::size_t, std::string> lacking_servers(const std::list<NoticeUpdate>
 }  // namespace
 
 std::vector<NoticeVote> vote_on_notices(BatchClient& client, const Requests& requests,
-                                        std::size_t servers, const std::set<std::size_t>& failing) {
+                                        std::size_t servers, const std::set<std::size_t>& failing,
+                                        const std::set<std::size_t>& excluded) {
+  std::set<std::size_t> asked = client.all_servers();
+  for (const std::size_t server : excluded) asked.erase(server);
   const std::list<NoticeUpdate> updates =
-      client.query<NoticeUpdate>(Scope::one, RequestsByServer(servers, requests));
+      client.query_servers<NoticeUpdate>(asked, Scope::one, RequestsByServer(servers, requests));
 
   std::vector<NoticeVote> votes(requests.size());
   RequestsByServer corrections(servers);

@@ -29,10 +29,12 @@ struct NoticeVote {
 /// Returns one vote for each request; see core::select_reporter() for the rule and for `servers`.
 /// A notice survives the loss of a server's data, but is reported again once all have lost it.
 /// `failing` has the indexes of servers that have just failed. If they fail again, they count as
-/// not asked, so that a server that is down does not vote for every candidate.
+/// not asked, so that a server that is down does not vote for every candidate. The servers in
+/// `excluded` are not asked at all, and must be a minority.
 std::vector<NoticeVote> vote_on_notices(BatchClient& client,
                                         const std::vector<store::NoticeRequest>& requests,
                                         std::size_t servers,
-                                        const std::set<std::size_t>& failing = {});
+                                        const std::set<std::size_t>& failing = {},
+                                        const std::set<std::size_t>& excluded = {});
 
 }  // namespace redlock::client

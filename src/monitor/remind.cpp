@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <ranges>
 #include <set>
 #include <utility>
 
@@ -42,7 +43,8 @@ LockKey check_key(const config::Config& config) {
 /// Stores `alerts` and sets their `is_repeat`. Returns the votes; see client::vote_on_notices().
 std::vector<client::NoticeVote> vote(const config::Config& config, client::BatchClient& client,
                                      OutageWait& wait, const std::vector<Alert*>& alerts,
-                                     const std::set<std::size_t>& failing) {
+                                     const std::set<std::size_t>& failing,
+                                     const std::set<std::size_t>& excluded = {}) {
   if (alerts.empty()) return {};
 
   const std::string check = check_id(config);
@@ -62,7 +64,7 @@ std::vector<client::NoticeVote> vote(const config::Config& config, client::Batch
   }
 
   const auto send = [&] {
-    return client::vote_on_notices(client, requests, config.servers.urls.size(), failing);
+    return client::vote_on_notices(client, requests, config.servers.urls.size(), failing, excluded);
   };
   std::vector<client::NoticeVote> votes = send();
   // The same requests can be repeated: a server that has taken the candidate names it again.
@@ -76,27 +78,36 @@ std::vector<client::NoticeVote> vote(const config::Config& config, client::Batch
   return votes;
 }
 
+Alert lost_data_alert(const std::string& server) {
+  return {fmt::format("{} lacks the state of this check, so it has lost its data, is new, or was "
+                      "unavailable during the first check; to restore the data, see "
+                      "\"Replace a server\" in redlock-run-servers(7)",
+                      server),
+          kFirstCheck};
+}
+
 /// Returns the alert for a first check, if it applies. Storing it also finds the servers that have
 /// lost their data, and those that can be read but not written. Each gets an alert, and the latter
 /// are added to `failing`.
 std::vector<Alert> store_first_check(const config::Config& config, client::BatchClient& client,
-                                     OutageWait& wait, std::size_t job_count,
-                                     std::set<std::size_t>& failing) {
+                                     OutageWait& wait, const job::Problems& problems,
+                                     std::size_t job_count, std::set<std::size_t>& failing) {
   Alert first{.text = fmt::format("this check has no earlier state, because it is new or the "
                                   "servers have lost their data; it covers {} job{}",
                                   job_count, job_count == 1 ? "" : "s"),
               .topic = kFirstCheck,
               .is_event = true};
-  const client::NoticeVote result = vote(config, client, wait, {&first}, failing).front();
 
-  std::vector<Alert> alerts;
-  for (const auto& [index, server] : result.lacking) {
-    alerts.push_back({server + " lacks the state of this check, so it has lost its data, is new, "
-                               "or was unavailable during the first check; to restore the data, "
-                               "see \"Replace a server\" in redlock-run-servers(7)",
-                      kFirstCheck});
-  }
+  // A silent server could execute the request later, which would hide that it had lacked the state.
+  std::set<std::size_t> unavailable;
+  if (job::has_quorum(problems, config.servers.urls.size()))
+    unavailable = job::failed_servers(problems, client::is_outage);
+  const client::NoticeVote result =
+      vote(config, client, wait, {&first}, failing, unavailable).front();
 
+  std::vector<Alert> alerts = result.lacking | std::views::values |
+                              std::views::transform(lost_data_alert) |
+                              std::ranges::to<std::vector>();
   if (!result.is_stored) {
     first.text = fmt::format(
         "cannot store the state of --remind, so every check prints this: {}; see --check, and "
@@ -121,7 +132,8 @@ void mark_repeats(const config::Config& config, client::BatchClient& client, Out
                   std::vector<Alert>& alerts) {
   std::set<std::size_t> failing = job::failed_servers(listing.problems);
   if (listing.is_complete) {
-    for (const Alert& alert : store_first_check(config, client, wait, job_count, failing))
+    for (const Alert& alert :
+         store_first_check(config, client, wait, listing.problems, job_count, failing))
       alerts.push_back(alert);
   }
 

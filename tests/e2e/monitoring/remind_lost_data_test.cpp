@@ -84,6 +84,20 @@ TEST_CASE("a server that has missed the first check is named when it returns") {
   check_one_mail(mails_at(site.time, kHour, 0), {lacks_state(site.quorum[2])});
 }
 
+TEST_CASE("an empty server that is silent during a check is named when it replies again") {
+  Site site;
+  install_check(site.time);
+  site.time.advance_to(kHour);
+  site.erase(2);
+  site.quorum[2].pause();
+  const ProcessResult silent = site.time.run(kCheck + Args{"--connect-timeout", "2s"});
+  check_one_mail({silent.err}, {site.quorum[2].name() + ": no "});
+
+  site.quorum[2].resume();
+  REQUIRE(wait_until([&site] { return site.quorum[2].other_clients() == 0; }));
+  check_one_mail(mails_at(site.time, 2 * kHour, 0), {lacks_state(site.quorum[2])});
+}
+
 TEST_CASE("first checks in the same minute name no server, whichever reaches it first") {
   Site site;
   CHECK(contains(site.time.run(kCheck).err, kNoState));
