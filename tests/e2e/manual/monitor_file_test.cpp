@@ -141,7 +141,7 @@ TEST_CASE("the commands to uninstall the program also delete the monitor's file"
   CHECK(!host.sandbox.exists(kFile));
 }
 
-TEST_CASE("leader election: the check reports once that the program fails on every host") {
+TEST_CASE("leader election: the check reports each time without a leader once, even in a freeze") {
   SKIP_UNLESS(is_privileged());
   SKIP_UNLESS(has_program("systemctl", "systemd"));
   Sandbox sandbox(kGroupMember);
@@ -164,15 +164,24 @@ TEST_CASE("leader election: the check reports once that the program fails on eve
   CHECK(mail_of(first) + mail_of(second) == "");
 
   // A check misses the moments in which a host tries the program.
+  const std::string no_leader = "scheduler: no leader found\n";
+  CHECK_EXIT(sandbox.shell("redlock-run --pause 1h '*' && redlock-run --resume scheduler").run(),
+             exit_with(0));
   sandbox.write("/srv/broken", "");
   first.systemctl("restart scheduler");
   std::string mail;
   CHECK(wait_until([&] { return !(mail = mail_of(first)).empty(); }));
-  CHECK(mail == "scheduler: no leader found\n");
-  CHECK(mail_of(first) + mail_of(second) == "");
+  CHECK(mail == no_leader);
 
+  for (const SystemdHost* const host : {&first, &second}) host->systemctl("stop scheduler");
+  CHECK(mail_of(first) == "");
+
+  sandbox.remove("/srv/broken");
+  first.systemctl("start scheduler");
+  first.wait_for("scheduler", "StatusText", "holding the lock");
+  CHECK(mail_of(first) == "");
   sandbox.server().stop();
-  CHECK(contains(mail_of(second), "connection refused"));
+  CHECK(mail_of(first) == no_leader);
 }
 
 TEST_CASE("leader election: cron mails the output of the check") {
