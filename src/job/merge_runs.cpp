@@ -286,7 +286,11 @@ void add_notice(std::vector<store::Notice>& notices, const store::Notice& notice
   const auto is_same = [&notice](const store::Notice& known) {
     return known.subject == notice.subject && known.cause == notice.cause;
   };
-  if (std::ranges::any_of(notices, is_same)) return;
+  if (const auto known = std::ranges::find_if(notices, is_same); known != notices.end()) {
+    // A server that has missed a report takes the next notice for a new one.
+    known->reported = std::min(known->reported, notice.reported);
+    return;
+  }
 
   const auto position =
       std::ranges::upper_bound(notices, notice.time, std::greater(), &store::Notice::time);

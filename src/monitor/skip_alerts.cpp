@@ -2,17 +2,15 @@
 
 #include <fmt/format.h>
 
-#include <algorithm>
 #include <chrono>
 #include <map>
 #include <optional>
 #include <ranges>
-#include <utility>
 
+#include "base/duration.h"
 #include "base/printable.h"
 #include "base/wall_time.h"
 #include "inspect/job_text.h"
-#include "job/events.h"
 #include "job/job_state.h"
 #include "render/occurrence_text.h"
 #include "schedule/canonical_text.h"
@@ -27,30 +25,17 @@ using NoticeKind = store::Notice::Kind;
 /// How long after the tolerance a report is repeated: long enough for a daily check, but a new
 /// check does not list old skips.
 constexpr Seconds kMaxReportAge = std::chrono::days(2);
+/// The --max-delay with which redlock-run-guide(7) stores a schedule without running the job.
+constexpr Duration kStoreOnlyDelay = Duration::seconds(1);
 
-/// Whether a later start has run the occurrence that `skip` did not.
-bool is_made_up(const job::Job& job, const store::Notice& skip) {
-  // In the other cases, the run that has started the occurrence is the cause of the skip.
-  const bool was_left_undone = skip.kind == NoticeKind::held || skip.kind == NoticeKind::late ||
-                               skip.cause == store::kPausedCause;
-  return was_left_undone && std::ranges::any_of(job.history.runs, [&skip](const job::Run& run) {
-           return !run.occurrence.empty() && skip.subject.ends_with(run.occurrence);
-         });
-}
-
-/// Whether `skip` is known to be the first run with the job's schedule, which is skipped on purpose
-/// if it only stores that schedule.
-bool is_first_of_schedule(const job::Job& job, const store::Notice& skip) {
-  // After that many later starts, the schedule no longer shows whether there were earlier ones.
-  const auto later = std::ranges::count_if(
-      job.history.runs, [&skip](const job::Run& run) { return run.started > skip.time; });
-  return std::cmp_less(later, job::kComparedStarts) &&
-         std::chrono::abs(skip.time - job.schedule->valid_after) <= job::kSameRun;
-}
-
+/// Whether `skip` was not intended, and nobody has dealt with it. The result must not depend on
+/// data that later runs displace, or a skip would be printed late.
 bool needs_attention(const job::Job& job, const store::Notice& skip) {
-  return skip.time > job.acknowledged.time() && !is_first_of_schedule(job, skip) &&
-         !is_made_up(job, skip);
+  if (skip.time <= job.acknowledged.time()) return false;
+  if (skip.kind == NoticeKind::late) return skip.detail != format_duration(kStoreOnlyDelay);
+
+  // If the job no longer has the other schedule, this start has changed it.
+  return skip.kind != NoticeKind::other_schedule || skip.detail == job.schedule->expression;
 }
 
 std::string dialect_remedy(const std::string& stored_schedule) {
@@ -72,7 +57,7 @@ std::string remedy_for_skip(const store::Notice& skip) {
     case NoticeKind::dialect:
       return dialect_remedy(skip.detail);
     case NoticeKind::late:
-      return "start the job earlier, or raise --max-delay";
+      return "unless the job is new, start it earlier, or raise --max-delay";
     case NoticeKind::repeated_start:
       return render::repeated_start_advice(skip.host);
     case NoticeKind::other:
@@ -99,17 +84,17 @@ std::vector<Alert> skip_alerts(const job::Job& job, Duration tolerance, const st
   std::map<std::string, Alert> by_cause;
   for (const auto* const skips : {&job.history.skipped, &job.history.paused}) {
     for (const store::Notice& skip : *skips) {
-      if (!skip.reported) continue;
-      const Seconds age = job.now - *skip.reported - whole_seconds(tolerance);
-      if (age <= Seconds(0) || age > kMaxReportAge) continue;
+      if (!skip.reported || !needs_attention(job, skip)) continue;
+      const WallTime since = *skip.reported + whole_seconds(tolerance);
+      if (since >= job.now || since < job.now - kMaxReportAge) continue;
 
       // The topic must not change, because it is stored in the notices.
-      const Alert event{
-          .topic = "skip " + skip.cause, .job = job.key, .since = skip.reported, .is_event = true};
-      Alert& alert = by_cause.try_emplace(skip.cause, event).first->second;
-      const bool is_same_report = alert.since == skip.reported;
-      if (is_same_report && alert.text.empty() && !is_overdue && needs_attention(job, skip))
-        alert.text = label + skipped_start_text(job, skip);
+      by_cause.try_emplace(skip.cause,
+                           Alert{.text = is_overdue ? "" : label + skipped_start_text(job, skip),
+                                 .topic = "skip " + skip.cause,
+                                 .job = job.key,
+                                 .since = since,
+                                 .is_event = true});
     }
   }
   return by_cause | std::views::values | std::ranges::to<std::vector>();

@@ -24,7 +24,7 @@ std::optional<Expression> with_either_day(const Expression& expression) {
       return std::nullopt;
     fields[i].is_wildcard = false;
   }
-  return Expression::from_fields(fields).value();
+  return Expression::from_fields(fields);
 }
 
 std::optional<EitherDayTime> find_either_day_time(const Expression& expression,

@@ -339,7 +339,9 @@ TEST_CASE("conversion: the line for the month's last day replaces one at 02:30 w
     fleet.run({"web1", "web2"}, month_end_line());
     const std::string reports = fleet.alarms();
     CHECK(contains(reports, "did not start within"));
-    CHECK_MESSAGE(lines_of(reports).size() == 1, reports);
+    CHECK(contains(reports, "bill: a start was skipped"));
+    // The run's report, and the monitor's repetition of it.
+    CHECK_MESSAGE(lines_of(reports).size() == 2, reports);
   }
   CHECK_SAFETY(fleet.sandbox.ran() == "31 web1\n28 web1\n");
 }

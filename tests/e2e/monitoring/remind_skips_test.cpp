@@ -34,6 +34,17 @@ struct Site {
     return time.run(options + Args{"-q", "--schedule", schedule, "job", "true"}).err;
   }
 
+  /// Like start_at(), while another client holds the lock.
+  std::string block_at(std::int64_t seconds) {
+    const auto on_all = [this](const Args& command) {
+      quorum.each(0, quorum.size(), [&command](RedisServer& server) { server.command(command); });
+    };
+    on_all({"SET", kJobKey, "another client", "EX", "3600"});
+    const std::string report = start_at(seconds);
+    on_all({"DEL", kJobKey});
+    return report;
+  }
+
   /// Lets the hourly run at `hour` block the next one, and succeed `late` seconds after that.
   void overrun(std::int64_t hour, std::int64_t late, const Mails& mails_meanwhile = {}) {
     time.advance_to(hour * kHour);
@@ -114,9 +125,7 @@ TEST_CASE("a job that overruns without an alarm is mailed as often as its runs r
 
 TEST_CASE("the only skip of an every-minute job is mailed, although many runs have followed") {
   Site site(kEveryMinute);
-  site.quorum[0].set_px(kJobKey, "another client", kHour * 1000);
-  REQUIRE(contains(site.start_at(2 * kMinute), kBlocked));
-  site.quorum[0].del(kJobKey);
+  REQUIRE(contains(site.block_at(2 * kMinute), kBlocked));
 
   for (std::int64_t minute = 3; minute <= 30; ++minute) site.start_at(minute * kMinute);
   check_one_mail(mails_at(site.time, 31 * kMinute, 0), {"lock held by another client"});
@@ -128,36 +137,79 @@ TEST_CASE("a skip that has made the job overdue is not mailed again after the jo
   CHECK(mails_at(site.time, 2 * kHour + 35 * kMinute, 0) == Mails{});
 }
 
-TEST_CASE("an acknowledged skip is not mailed") {
+TEST_CASE("an acknowledged skip is not mailed, but the next one is") {
   Site site(kHourly);
-  site.time.advance_to(kHour);
-  site.quorum[0].set_px(kJobKey, "another client", kHour * 1000);
-  REQUIRE(contains(site.start_at(kHour), kBlocked));
-  site.quorum[0].del(kJobKey);
+  REQUIRE(contains(site.block_at(kHour), kBlocked));
 
   site.time.advance_to(kHour + 5 * kMinute);
   CHECK_EXIT(site.time.run({"--acknowledge", "job"}), exit_with(0));
   CHECK(mails_at(site.time, kHour + 20 * kMinute, 0) == Mails{});
+
+  site.block_at(2 * kHour);
+  site.start_at(3 * kHour);
+  site.check_mailed_once(3 * kHour + kMinute, "lock held by another client");
 }
 
-TEST_CASE("a skip for which a later start has made up is not mailed, even after many more runs") {
-  Site site(kHourly);
-  site.time.advance_to(kHour);
-  site.quorum[0].set_px(kJobKey, "another client", kHour * 1000);
-  REQUIRE(contains(site.start_at(kHour), kBlocked));
-  site.quorum[0].del(kJobKey);
+TEST_CASE("a start that only stores a schedule is not mailed, and hides no later skip") {
+  Site site(kEveryMinute);
+  const auto store_schedule = [&site](const std::string& name, const std::string& schedule) {
+    return site.time.run({"-q", "--schedule", schedule, "--max-delay", "1s", name, "true"}).err;
+  };
+  site.time.advance_to(2 * kMinute + 20);
+  REQUIRE(contains(store_schedule("job", kEveryMinute), phrase::kDidNotStartWithin));
+  cron(site.time, "changed", "32 2 * * 1");
+  REQUIRE(contains(store_schedule("changed", "32 2 * * *"), "under a different schedule"));
 
-  CHECK(site.start_at(kHour + 5 * kMinute) == "");
-  CHECK(mails_at(site.time, kHour + 20 * kMinute, 0) == Mails{});
-  for (std::int64_t hour = 2; hour < 25; ++hour) site.start_at(hour * kHour);
-  CHECK(mails_at(site.time, kDay + 20 * kMinute, 0) == Mails{});
+  for (std::int64_t minute = 3; minute <= 30; ++minute) site.start_at(minute * kMinute);
+  CHECK(mails_at(site.time, 31 * kMinute, 0) == Mails{});
+
+  site.block_at(32 * kMinute);
+  site.start_at(33 * kMinute);
+  check_one_mail(mails_at(site.time, 34 * kMinute, 0), {"lock held by another client"});
+}
+
+TEST_CASE("the first start of a new weekly schedule is mailed if it is too late") {
+  Site site("30 2 * * 1");
+  site.time.advance_to(kDay + 10 * kMinute);
+  site.time.host = "web1";
+  site.time.run({"-q", "--schedule", "30 2 * * 2", "--max-delay", "5m", "job", "true"});
+  site.check_mailed_once(kDay + kHour, "not started within 5m");
+}
+
+TEST_CASE("with a tolerance of over 12 hours, the mail of one report does not hide the next") {
+  const Args line{"-q", "--history", "--overdue", "13h", "--remind", "12h"};
+  Site site(kHourly);
+  install_check(site.time, line);
+  for (const std::int64_t hour : {1, 14}) {
+    REQUIRE(contains(site.block_at(hour * kHour), kBlocked));
+    site.start_at((hour + 1) * kHour);
+  }
+
+  for (const std::int64_t hour : {16, 28}) {
+    site.start_at(hour * kHour);
+    check_one_mail(mails_at(site.time, hour * kHour + kMinute, 0, line), {kSkippedOnWeb1});
+  }
+}
+
+TEST_CASE("a server that has missed a report does not cause a second mail") {
+  Site site(kHourly, 3);
+  site.quorum[0].kill9();
+  site.block_at(kHour);
+  site.start_at(2 * kHour);
+  VirtualTime::restart_empty(site.quorum[0]);
+  check_one_mail(mails_at(site.time, 2 * kHour + kMinute, 0),
+                 {kSkippedOnWeb1, lacks_state(site.quorum[0])});
+
+  CHECK(site.block_at(3 * kHour) == "");
+  site.start_at(4 * kHour);
+  CHECK(mails_at(site.time, 4 * kHour + kMinute, 0) == Mails{});
 }
 
 TEST_CASE("a late start is mailed if the next run has prevented an alarm") {
   Site site(kFiveMinutes);
   REQUIRE(contains(site.start_at(7 * kMinute, {"--max-delay", "1m"}), phrase::kDidNotStartWithin));
   site.start_at(25 * kMinute);
-  site.check_mailed_once(26 * kMinute, "(--max-delay); start the job earlier, or raise");
+  site.check_mailed_once(26 * kMinute, "start it earlier, or raise --max-delay");
 }
 
 TEST_CASE("a start under a second schedule is mailed") {
