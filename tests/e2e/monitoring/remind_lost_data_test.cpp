@@ -2,7 +2,9 @@
 // mail is any output of a cron line.
 #include <doctest/doctest.h>
 
+#include <algorithm>
 #include <cstddef>
+#include <cstdint>
 #include <string>
 #include <vector>
 
@@ -120,20 +122,29 @@ TEST_CASE("of two simultaneous checks, one names the server") {
 }
 
 TEST_CASE("the server is named even if an outage of another makes the check repeat a request") {
-  Quorum quorum(3);
+  // The other three form a quorum, so the first request already restores the state.
+  Quorum quorum(5);
   FaultProxy proxy({&quorum[0]});
   quorum.set_url(0, proxy.with_proxy_ports(quorum[0].url()));
   VirtualTime time = time_of(quorum);
   CHECK_EXIT(proxy.run(time.launch({"--schedule", "30 2 7 1 *", "job", "true"})), exit_with(0));
   REQUIRE(contains(proxy.run(time.launch(kCheck)).err, kNoState));
 
-  // The last request of a check without problems stores its state.
+  const auto check_after_loss = [&](std::int64_t seconds, const RequestFault& fault) {
+    time.advance_to(seconds);
+    quorum[1].command({"FLUSHALL"});
+    const ProcessResult result = proxy.run(time.launch(kCheck), fault);
+    check_one_mail({result.out + result.err}, {lacks_state(quorum[1])});
+  };
+  check_after_loss(kHour, {});
+
+  // The last request has stored the state.
   const std::size_t last = proxy.requests(0).size() - 1;
-  time.advance_to(kHour);
-  quorum[1].command({"FLUSHALL"});
-  const ProcessResult result =
-      proxy.run(time.launch(kCheck), {RequestFault::Kind::lost_reply, {0}, last});
-  check_one_mail({result.out + result.err}, {lacks_state(quorum[1])});
+  check_after_loss(2 * kHour, {RequestFault::Kind::lost_reply, {0}, last});
+  const auto stores_state = [](const std::string& request) {
+    return contains(request, " remind:");
+  };
+  CHECK(std::ranges::count_if(proxy.requests(0), stores_state) == 2);
 }
 
 }  // namespace
