@@ -13,6 +13,7 @@
 #include <cerrno>
 #include <cstddef>
 #include <new>
+#include <optional>
 #include <utility>
 
 #include "base/assert.h"
@@ -77,6 +78,8 @@ class Process {
   TimePoint wake_runner_at_ = TimePoint::never();
   TimePoint setup_at_ = TimePoint::never();
   bool stop_timer_fired_ = false;
+  /// The deadlines that COMMAND's exec has exceeded. They replace those in the shared page.
+  std::optional<core::Deadlines> missed_deadlines_;
 };
 
 void Process::run(const ExecArguments& command) {
@@ -136,6 +139,7 @@ os::TreeSpec Process::start_command(const ExecArguments& command) {
   }
 
   const pid_t group = wait_for_start();
+  const core::Deadlines first = deadlines();
   const os::SpawnResult result =
       os::spawn({.argv = command.argv(),
                  .envp = command.envp(),
@@ -145,7 +149,13 @@ os::TreeSpec Process::start_command(const ExecArguments& command) {
                  .missed = spec_.own_group ? nullptr : &page_.missed,
                  .cgroup = spec_.cgroup != nullptr ? spec_.cgroup->procs_fd() : -1,
                  .latest_start = &page_.latest_start,
-                 .kill_at = &page_.kill_at});
+                 .kill_at = first.kill});
+
+  // The timer of the exec ignores renewals, so its SIGKILL must count as the end of the lease.
+  if (first.kill <= os::boot_now()) {
+    missed_deadlines_ = first;
+    stop_timer_fired_ = true;
+  }
 
   switch (result.status) {
     case os::SpawnStatus::started:
@@ -266,6 +276,7 @@ void Process::arm(TimePoint when) {
 }
 
 core::Deadlines Process::deadlines() const {
+  if (missed_deadlines_) return *missed_deadlines_;
   return {.stop = TimePoint::from_ns(page_.stop_at.load()),
           .kill = TimePoint::from_ns(page_.kill_at.load())};
 }

@@ -78,7 +78,7 @@ void arm_exec_timeout(std::int64_t kill_at_ns) {
     ::_exit(71);
   }
 
-  if (spec.kill_at != nullptr) arm_exec_timeout(spec.kill_at->load());
+  if (!spec.kill_at.is_never()) arm_exec_timeout(spec.kill_at.ns());
   ::execvpe(spec.argv[0], spec.argv, spec.envp);
   result->error = errno;
   result->status = SpawnStatus::exec_failed;

@@ -6,6 +6,7 @@
 #include <atomic>
 #include <cstdint>
 
+#include "base/time.h"
 #include "os/signals.h"
 
 namespace redlock::os {
@@ -26,8 +27,8 @@ struct SpawnSpec {
   int cgroup = -1;
   /// Start deadline in CLOCK_BOOTTIME nanoseconds, checked immediately before exec.
   const std::atomic<std::int64_t>* latest_start = nullptr;
-  /// Optional, in CLOCK_BOOTTIME nanoseconds: the child is killed if its exec still hangs then.
-  const std::atomic<std::int64_t>* kill_at = nullptr;
+  /// The child is killed if its exec still hangs then. The status is `started` in that case.
+  TimePoint kill_at = TimePoint::never();
 };
 
 enum class SpawnStatus {

@@ -143,8 +143,10 @@ TEST_CASE("after kill -9 of the runner the job receives TERM, then KILL after th
 
 TEST_CASE("COMMAND does not run if its exec would complete after the lease expires") {
   // Only the guard remains active, and it is blocked waiting for the exec.
-  for (const int signal : {SIGKILL, SIGSTOP}) {
+  for (const auto& [signal, renews] :
+       {std::pair(SIGKILL, false), std::pair(SIGSTOP, false), std::pair(SIGSTOP, true)}) {
     CAPTURE(signal);
+    CAPTURE(renews);
     RedisServer server;
     const TempDir dir;
     Run run = Launch({binary(), "-r", server.url(), "--ttl", "3s", "job", probe(), "touch",
@@ -156,6 +158,8 @@ TEST_CASE("COMMAND does not run if its exec would complete after the lease expir
     std::vector<pid_t> children;
     run.run_until(
         [&] { return server.exists(kJobKey) && !(children = children_of(guard)).empty(); });
+    server.reset_counters();
+    if (renews) run.run_until([&server] { return server.script_calls() > 0; });
 
     run.signal(signal);
     CHECK(wait_until([&server] { return !server.exists(kJobKey); }));
