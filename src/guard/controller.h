@@ -86,6 +86,7 @@ class Controller {
   bool is_starting() const { return command_ == 0 && !finished_; }
   int allow_start();
   void count_tree(TimePoint now);
+  void write_deadlines(const core::Publish& request);
 
   void send(const Request& message);
   void handle_message(const Event& message);

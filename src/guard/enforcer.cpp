@@ -1,16 +1,14 @@
 #include "guard/enforcer.h"
 
-#include <sched.h>
 #include <signal.h>
-#include <sys/resource.h>
 
 #include <algorithm>
 #include <cstddef>
 #include <utility>
 
 #include "base/assert.h"
-#include "os/child_process.h"
 #include "os/clock.h"
+#include "os/priority.h"
 #include "os/signals.h"
 
 namespace redlock::guard {
@@ -21,20 +19,6 @@ namespace {
 constexpr Duration kMinPollInterval = Duration::milliseconds(1);
 constexpr Duration kMaxPollInterval = Duration::milliseconds(500);
 constexpr Duration kSessionPollInterval = Duration::milliseconds(250);
-
-/// Switches to real-time priority if permitted, or else to the lowest nice value. A fair CPU share
-/// cannot stop a fork storm on a busy host, and with autogroups the nice value does not raise it.
-void raise_priority() {
-  const sched_param lowest{.sched_priority = 1};
-  if (::sched_setscheduler(0, SCHED_RR | SCHED_RESET_ON_FORK, &lowest) != 0) {
-    static_cast<void>(::setpriority(PRIO_PROCESS, 0, -20));
-  }
-}
-
-void try_raise_priority() {
-  static const bool allowed = os::is_seccomp_safe(raise_priority);
-  if (allowed) raise_priority();
-}
 
 os::Scope scope_of(core::Recipient recipient) {
   switch (recipient) {
@@ -169,14 +153,14 @@ void Enforcer::feed(TimePoint now, const core::StopInput& input) {
         signaler_.stop(now, stop_signal_, os::Scope::leftovers);
         break;
       case core::StopEffect::signal_tree: {
-        try_raise_priority();
+        os::use_realtime_priority();
         signaler_.stop(now, stop_signal_, os::Scope::tree);
         const Duration lead_time = core::kill_lead_time_for(signaler_.listed_count(), kill_margin_);
         static_cast<void>(sequence_.step(now, core::KillLeadTime{lead_time}));
         break;
       }
       case core::StopEffect::kill_tree:
-        try_raise_priority();
+        os::use_realtime_priority();
         signaler_.kill_all();
         // Kill the cgroup too, which reaches processes that we have no permission to signal.
         if (cgroup_ != nullptr) cgroup_->kill();

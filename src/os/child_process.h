@@ -18,8 +18,8 @@ namespace redlock::os {
 /// reaps the child.
 struct PipedChild {
   /// Forks a child that calls `work` with the write end of the pipe, which is close-on-exec. The
-  /// child exits with 0 when `work` returns, and with 1 if it throws. Returns nullopt and sets
-  /// errno if pipe or fork fails.
+  /// child does not inherit a raised priority. It exits with 0 when `work` returns, and with 1 if
+  /// it throws. Returns nullopt and sets errno if pipe or fork fails.
   static std::optional<PipedChild> start(const std::function<void(int out)>& work);
 
   /// Appends the data of one blocking read to `text`. Returns false at EOF or on an error.

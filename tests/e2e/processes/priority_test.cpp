@@ -1,0 +1,112 @@
+// The runner and the guard are scheduled ahead of the job, and no other process inherits that.
+#include <doctest/doctest.h>
+#include <sched.h>
+#include <sys/resource.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include <array>
+#include <cerrno>
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "support/processes/process.h"
+#include "support/processes/unprivileged.h"
+#include "support/program/lock_run.h"
+#include "support/runner/requirements.h"
+#include "support/system/seccomp.h"
+
+namespace redlock::test::priority {
+namespace {
+
+using Args = std::vector<std::string>;
+
+/// A shell command that prints its nice value, real-time priority, policy and time slice.
+const std::string kPrintScheduling =
+    "echo $(cut -d' ' -f19,40,41 /proc/self/stat) $(grep -s se.slice /proc/self/sched)";
+
+int nice_of(pid_t pid) {
+  return ::getpriority(PRIO_PROCESS, static_cast<id_t>(pid));
+}
+
+/// `sched_runtime` of sched_getattr(2), which is 0 before Linux 6.12.
+std::uint64_t slice_of(pid_t pid) {
+  std::array<std::uint64_t, 6> attributes{};
+  REQUIRE(::syscall(SYS_sched_getattr, pid, attributes.data(), sizeof attributes, 0) == 0);
+  return attributes[3];
+}
+
+/// Starts a job that never ends, and checks the scheduling of its three processes.
+void check_scheduled_first(const Launch& launch, int expected_nice) {
+  const Run run = launch.start();
+  const pid_t command = run.command();
+  const std::uint64_t expected_slice = slice_of(0) == 0 ? 0 : 100'000;
+
+  for (const pid_t pid : {run.pid(), run.guard()}) {
+    CHECK(wait_until(
+        [&] { return nice_of(pid) == expected_nice && slice_of(pid) == expected_slice; }));
+    CHECK(::sched_getscheduler(pid) == ::sched_getscheduler(0));
+  }
+  CHECK(nice_of(command) == nice_of(0));
+  CHECK(slice_of(command) == slice_of(0));
+}
+
+TEST_CASE("the runner and the guard get a short slice, and with privileges the lowest nice value") {
+  SKIP_UNLESS(is_privileged());
+  const Unprivileged user;
+  const RedisServer server;
+  check_scheduled_first(redlock(server, {"privileged", "--", "sleep", "1h"}), -20);
+  check_scheduled_first(user.job(server, {}, {"sleep", "1h"}), nice_of(0));
+}
+
+TEST_CASE("a filter that allows the system calls does not prevent that") {
+  SKIP_UNLESS(is_privileged());
+  const RedisServer server;
+  check_scheduled_first(redlock(server, {"job", "sleep", "1h"}).seccomp({SYS_reboot}), -20);
+}
+
+TEST_CASE("COMMAND and a password command are scheduled as without redlock-run") {
+  SKIP_UNLESS(can_increase_nice_value());
+  for (const Args& under : {Args{"env"}, Args{"nice", "-n", "1"}, Args{"chrt", "--idle", "0"},
+                            Args{"nice", "-n", "1", "chrt", "--batch", "--reset-on-fork", "0"}}) {
+    CAPTURE(under.back());
+    RedisServer server({.password = "pw"});
+    const TempDir dir;
+    const std::string expected = Launch({"sh", "-c", kPrintScheduling}).under(under).run().out;
+
+    const std::string log = dir.file("log");
+    const std::string job = kPrintScheduling + "; until [ -e go ]; do sleep 0.05; done";
+    Run run = redlock(server, {"--password-command", kPrintScheduling + " >>" + log + "; echo pw"})
+                  .args({"job", "sh", "-c", job})
+                  .under(under)
+                  .cwd(dir.path())
+                  .start();
+    run.run_until([&run] { return !run.out().empty(); });
+
+    // The next connection fetches the password again.
+    server.disconnect_clients();
+    run.run_until([&log] { return lines_of(read_file(log)).size() > 1; });
+    touch(dir.file("go"));
+    CHECK_EXIT(run.wait(), exit_with(0));
+    CHECK(run.out() == expected);
+    for (const std::string& line : lines_of(read_file(log))) CHECK(line + "\n" == expected);
+  }
+}
+
+TEST_CASE("a run survives a filter that denies one of the scheduler's system calls") {
+  const RedisServer server;
+  for (const long call : {SYS_sched_setattr, SYS_sched_getattr, SYS_sched_setscheduler,
+                          SYS_setpriority, SYS_getpriority}) {
+    for (const std::uint32_t action : {SECCOMP_RET_KILL_PROCESS, SECCOMP_RET_ERRNO | EPERM}) {
+      CAPTURE(call);
+      CAPTURE(action);
+      const SeccompFilter filter{static_cast<std::uint32_t>(call), action};
+      const Args stopped{"--max-run", "50ms", "job", "sleep", "1h"};
+      CHECK_EXIT(redlock(server, stopped).seccomp(filter).run(), exit_with(124));
+    }
+  }
+}
+
+}  // namespace
+}  // namespace redlock::test::priority
