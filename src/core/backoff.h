@@ -1,11 +1,15 @@
 // Decides when the backoff after a failed attempt ends, and so how the lock is handed over.
 //
-// A waiter joins the wait queue of each server that has another holder, and sleeps. A release
-// reserves the key for the first waiter for one *turn* of 200 ms, and notifies it. In case that
-// waiter is stuck, up to three others are told to try after one, two or three turns
-// (lua/lib/notify.lua in store). Notifications may be lost, so a waiter also retries when the
+// A waiter that has seen another holder joins the wait queue of each server that has voted, and
+// sleeps. A release reserves the key for the first waiter for one *turn* of 200 ms, and notifies
+// it. In case that waiter is stuck, up to three others are told to try after one, two or three
+// turns (lua/lib/notify.lua in store). Notifications may be lost, so a waiter also retries when the
 // holder's lease expires, and polls: rarely if it expects a notification. A run without --wait only
 // polls.
+//
+// During an attempt a waiter is not subscribed, so a release skips it. After its turns or an expiry
+// the lock is normally taken, so the waiter first *rechecks* it: it joins the queues again, which
+// reports the holder without interrupting the subscription.
 #pragma once
 
 #include "core/retry_policy.h"
@@ -18,7 +22,8 @@ class Backoff {
   Backoff(const LeaseContext& context, Duration poll_interval, bool is_throttled);
 
   /// Joins the queue of `server` with `ticket` (see Request::ticket), unless that was done before.
-  /// A server that is free or has not replied is skipped, because it would send no notification.
+  /// A server that has granted the key is included, or the servers would reserve the lock for
+  /// different waiters at each release.
   void join(LeaseContext& context, const AttemptReplies& replies, std::size_t server,
             std::uint64_t ticket);
   void set_entry(std::size_t server, const QueueEntry& entry) { queues_[server].entry = entry; }
@@ -29,12 +34,16 @@ class Backoff {
                    Duration vote_duration);
   /// Makes the next attempt due now.
   void expedite(TimePoint now) { notified_attempt_at_ = now; }
-  /// Sets end() to the next poll, the expiry of the holder's key, or our turn after a notification,
-  /// whichever comes first. Call it after any function that changes this object.
+  /// Lets join() be repeated for the servers that can notify us. Call it at recheck_at().
+  void begin_recheck(TimePoint now);
+  /// Sets end() and recheck_at(), from the next poll, the expiry of the holder's key, and our turn
+  /// after a notification. Call it after any function that changes this object.
   void plan(const LeaseContext& context, const AttemptReplies& replies, const RetryPolicy& retry);
 
   /// When the next attempt begins, or the run gives up.
   TimePoint end() const { return end_; }
+  /// When the next recheck is due; never() if there is none.
+  TimePoint recheck_at() const { return recheck_at_; }
   /// The slot that the last notification has announced as free.
   std::optional<std::uint32_t> notified_slot() const { return notified_slot_; }
   /// The most waiters that any server has ahead of us; nullopt unless a quorum can notify us.
@@ -47,6 +56,8 @@ class Backoff {
     QueueEntry entry;
   };
 
+  bool awaits_queues(const LeaseContext& context) const;
+
   std::vector<Queue> queues_;
   TimePoint began_;  ///< the poll intervals count from here
   Duration poll_interval_;
@@ -57,6 +68,8 @@ class Backoff {
   /// When the waiters that were notified ahead of us have had their turns.
   TimePoint standby_until_ = TimePoint::never();
   std::optional<std::uint32_t> notified_slot_;
+  TimePoint rechecked_at_ = TimePoint::past();
+  TimePoint recheck_at_ = TimePoint::never();
   TimePoint end_ = TimePoint::never();
 };
 

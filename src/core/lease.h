@@ -157,6 +157,7 @@ class Lease {
   void give_up(Refusal why);
   bool requires_lock(Refusal why) const;
   void begin_backoff();
+  void join_queues();
   void join_queue(std::size_t server);
   void check_validity(TimePoint before);
   void finish_releasing();

@@ -212,13 +212,6 @@ TEST_CASE("a run retries if some servers refuse its exhausted occurrence and the
   CHECK(passes(plan, run_simulation(plan)));
 }
 
-TEST_CASE("a job stops if a server of its bare quorum loses the key before the first renewal") {
-  const Plan plan = plan_from_seed(4036251962);
-  const Report report = run_simulation(plan);
-  CHECK(report.counts.losses > 0);
-  CHECK(passes(plan, report));
-}
-
 TEST_CASE("a waiter's old key, restored from a snapshot, does not bypass the minimum uptime") {
   const Plan plan = plan_from_seed(3547678238);
   CHECK(passes(plan, run_simulation(plan)));

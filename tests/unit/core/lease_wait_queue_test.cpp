@@ -106,17 +106,62 @@ TEST_CASE("a notification triggers an attempt immediately") {
   CHECK(only<Granted>(d.grant(0)));
 }
 
-TEST_CASE("a standby waiter delays its attempt by 0.2 s for each waiter notified ahead of it") {
+TEST_CASE("a standby waiter rechecks the lock after 0.2 s for each waiter notified ahead of it") {
   LeaseDriver d = queued(waiting(), 1);
   d.notify(0, true);
   CHECK_FALSE(d.pending(0));
   d.after(ms(199));
   CHECK_FALSE(d.pending(0));
   d.after(ms(1));
-  CHECK(kind(d) == RequestKind::acquire);
+  CHECK(kind(d) == RequestKind::queue);
+  CHECK(d.pending(0)->ticket == 101);
   LeaseDriver third = queued(waiting(), 2);
   third.notify(0, 2);
   CHECK(third.lease.wakeup() - third.now == ms(400));
+}
+
+TEST_CASE("a recheck leads to an attempt only if it finds the lock free, or fails") {
+  LeaseDriver d = queued(waiting(), 1);
+  d.notify(0, 1);
+  d.wake();
+  const TimePoint rechecked_at = d.now;
+
+  SUBCASE("the lock is held") {
+    d.queue(0, kLongTtl, 1);
+    CHECK(d.lease.wakeup() - rechecked_at > Duration::seconds(4));
+  }
+  SUBCASE("the lock is free, although a waiter is ahead") {
+    d.queue(0, Duration(), 1);
+    d.tick();
+    CHECK(kind(d) == RequestKind::acquire);
+  }
+  SUBCASE("the server replies with an error") {
+    d.reply(0, ReplyCode::failed);
+    d.wake();
+    CHECK(kind(d) == RequestKind::acquire);
+    CHECK(d.now - rechecked_at < Duration::seconds(1));
+  }
+}
+
+TEST_CASE("after a split vote, a waiter also joins the queue of the server that has granted") {
+  LeaseDriver d(waiting(3));
+  d.begin();
+  d.reply(2, ReplyCode::below_min_uptime);
+  d.held(1, kLongTtl);
+  d.grant(0);
+  REQUIRE(kind(d, 0) == RequestKind::release);
+  d.grant(0);
+  CHECK(kind(d, 0) == RequestKind::queue);
+  CHECK(kind(d, 1) == RequestKind::queue);
+}
+
+TEST_CASE("on a bare quorum, a waiter makes no attempt until both queues have replied") {
+  LeaseDriver d(waiting(3));
+  d.begin();
+  d.reply(2, ReplyCode::below_min_uptime);
+  for (const std::size_t i : {0U, 1U}) d.held(i, kLongTtl);
+  d.queue(0, kLongTtl);
+  CHECK(d.lease.wakeup() - d.now >= d.lease.config().timing.node_timeout);
 }
 
 TEST_CASE("with one server, the release after a timed-out acquire notifies the next waiter") {
