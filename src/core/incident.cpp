@@ -3,8 +3,11 @@
 namespace redlock::core {
 
 bool is_dropped(const Lease& lease, const Verdict& verdict) {
-  return lease.config().once && verdict.ending == Ending::held && lease.last_held() &&
-         !lease.is_held_for_occurrence();
+  if (!lease.config().once || verdict.ending != Ending::held || !lease.last_held()) return false;
+
+  // A wait can expire just as the last allowed start ends, before the run has seen its result.
+  const bool has_start_left = !is_exhausted(lease.other_starts(), lease.config().max_starts, {});
+  return has_start_left && !lease.is_held_for_occurrence();
 }
 
 std::optional<Start> unfinished_last_attempt(const Lease& lease, const Verdict& verdict) {

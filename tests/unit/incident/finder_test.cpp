@@ -123,6 +123,15 @@ TEST_CASE_FIXTURE(NightlyRun, "a held lock is an incident unless its holder has 
   CHECK(find(Ending::held).all.empty());
 }
 
+TEST_CASE_FIXTURE(NightlyRun, "a held lock is no incident if the occurrence has no start left") {
+  hold(Kind::reservation, "fedcba9876543210");
+  reply.starts = {start_on("web2", State::running)};
+  CHECK(find(Ending::held).all.empty());
+
+  occurrence().max_starts = 2;
+  CHECK(find_one(Ending::held).notice.kind == store::Notice::Kind::held);
+}
+
 TEST_CASE_FIXTURE(NightlyRun, "another program that holds the lock is not taken for a run") {
   hold(Kind::foreign);
   const Incident incident = find_one(Ending::held);
