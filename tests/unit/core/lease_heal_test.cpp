@@ -244,6 +244,24 @@ TEST_CASE("retries to a server that denies access back off to once per round") {
   CHECK(tries <= 75);
 }
 
+TEST_CASE("retries to a server that denies access back off before the first renewal too") {
+  core::LeaseConfig config = lease_config(3);
+  config.timing = core::Timing::for_ttl(Duration::seconds(30));
+  LeaseDriver d(config);
+  d.begin();
+  d.reply(0, ReplyCode::refused);
+  d.grant(1);
+  d.grant(2);
+
+  std::size_t tries = 0;
+  for (d.wake(); !d.pending(1); d.wake()) {
+    ++tries;
+    d.reply(0, ReplyCode::refused);
+  }
+  CHECK(tries >= 3);
+  CHECK(tries <= 8);
+}
+
 TEST_CASE("with a minimal quorum, one lost key loses the lease immediately") {
   LeaseDriver d(lease_config(5));
   d.begin();
