@@ -82,6 +82,12 @@ job::Job read_job_to_forget(const config::Config& config, client::BatchClient& c
   return job;
 }
 
+bool is_broken(const job::Lock* lock) {
+  return std::ranges::any_of(lock->servers, [](const job::Lock::Server& server) {
+    return server.has_key() && server.status->value.kind == core::LockValue::Kind::broken;
+  });
+}
+
 /// Returns the exit status: 0 if every server has replied and no run is active or about to be.
 int check_forgettable(const job::Job& job, Log& log) {
   if (const int code = require_servers_to_forget(job, "nothing was deleted", log); code != 0)
@@ -92,6 +98,10 @@ int check_forgettable(const job::Job& job, Log& log) {
   }
 
   const std::vector<const job::Lock*> locks = job.all_locks();
+  if (std::ranges::any_of(locks, is_broken)) {
+    log.error(broken_lock_text("the lock", "nothing was deleted"));
+    return config::kExitHeld;
+  }
   if (std::ranges::any_of(locks, &job::Lock::is_in_use)) {
     log.error("the lock is held, so nothing was deleted; retry when the job has ended");
     return config::kExitHeld;
@@ -139,6 +149,13 @@ int require_servers_to_forget(const job::Job& job, std::string_view outcome, Log
   }
   log.error(text);
   return code;
+}
+
+std::string broken_lock_text(std::string_view lock, std::string_view outcome) {
+  return fmt::format(
+      "--break still holds {}, so {}; wait until its lease ends, or repeat --break if you know "
+      "that the job has ended",
+      lock, outcome);
 }
 
 int forget_job(const config::Config& config, client::BatchClient& client, Log& log) {

@@ -154,10 +154,7 @@ std::string held_text(const config::OccurrenceConfig& occurrence, const core::Lo
   const std::string name = render::occurrence_name(occurrence.id);
   if (value.kind != core::LockValue::Kind::broken)
     return name + " holds the lock, so nothing was changed; retry when it has ended";
-  return fmt::format(
-      "--break still holds the lock of {}, so nothing was changed; wait until its lease ends, or "
-      "repeat --break if you know that the job has ended",
-      name);
+  return broken_lock_text("the lock of " + name, "nothing was changed");
 }
 
 /// Returns the exit status: 0 if every server has replied, and the starts can be cancelled.

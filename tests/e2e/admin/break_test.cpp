@@ -87,10 +87,14 @@ TEST_CASE("while --break holds the lock, its run counts as running for every com
     REQUIRE(wait_until([&] { return quorum.count(kJobKey) == servers; }));
     Run breaking = start_break(redlock(quorum, kBreak));
 
-    CHECK_EXIT(job.manage({"--yes", "--forget"}), exit_with(75));
-    const ProcessResult forget = job.manage({"--yes", "--forget", "--once-for", "v1"});
-    CHECK_EXIT(forget, exit_with(75));
-    CHECK(contains(forget.err, "--break still holds the lock of occurrence 'v1'"));
+    const ProcessResult forget_job = job.manage({"--yes", "--forget"});
+    const ProcessResult forget_once = job.manage({"--yes", "--forget", "--once-for", "v1"});
+    CHECK(contains(forget_job.err, "--break still holds the lock, so nothing was deleted"));
+    CHECK(contains(forget_once.err, "--break still holds the lock of occurrence 'v1'"));
+    for (const ProcessResult* forget : {&forget_job, &forget_once}) {
+      CHECK_EXIT(*forget, exit_with(75));
+      CHECK(contains(forget->err, "repeat --break if you know that the job has ended"));
+    }
 
     const std::string status = job.manage({"--status"}).out;
     CHECK_MESSAGE(contains(status, "occurrence 'v1': running"), status);
