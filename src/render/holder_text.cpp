@@ -63,7 +63,8 @@ JsonObject pause_json(const store::Pause& pause) {
       .json("note", pause.origin.note.empty() ? "null" : json_string(pause.origin.note));
 }
 
-std::string holder_text(const core::LockValue& value, Duration left, const LockKey& key) {
+std::string holder_text(const core::LockValue& value, Duration left, const LockKey& key,
+                        LeaseEnd end) {
   const core::Origin& origin = value.origin;
   std::string text;
   switch (value.kind) {
@@ -94,11 +95,12 @@ std::string holder_text(const core::LockValue& value, Duration left, const LockK
         "longer running{}",
         text, printable(key.get()), note);
   }
-  return text + fmt::format(", lease ends in {}{}", format_duration(left), note);
+  if (end == LeaseEnd::shown) text += ", lease ends in " + format_duration(left);
+  return text + note;
 }
 
 std::string holder_text(const core::Lease& lease, const std::vector<LockKey>& slot_keys,
-                        TimePoint now) {
+                        TimePoint now, LeaseEnd end) {
   const std::optional<core::ServerReport>& report = lease.last_held();
   if (!report) return "held elsewhere";
 
@@ -110,7 +112,7 @@ std::string holder_text(const core::Lease& lease, const std::vector<LockKey>& sl
 
   // Pass the key of `report->slot`, although `holder` may be that of a slot that expires earlier.
   // The text names the key only if it has no TTL, and then no other slot expires earlier.
-  std::string text = holder_text(holder.value, left, slot_keys.at(report->slot));
+  std::string text = holder_text(holder.value, left, slot_keys.at(report->slot), end);
   if (slots == 1 || holder.is_pause) return text;
   return fmt::format("all {} slots are in use; next to expire: {}", slots, text);
 }

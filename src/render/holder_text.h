@@ -13,12 +13,16 @@
 
 namespace redlock::render {
 
+/// Whether the text says when the lease ends. A renewal makes that wrong within seconds.
+enum class LeaseEnd { shown, omitted };
+
 /// The last known holder of the lock and the remaining time: "held by web-07 (pid 4242) for 12m,
 /// lease ends in 21.3s". With several slots, describes the one that expires first.
 std::string holder_text(const core::Lease& lease, const std::vector<LockKey>& slot_keys,
-                        TimePoint now);
+                        TimePoint now, LeaseEnd end = LeaseEnd::shown);
 /// Describes the holder of `key`, which has `value` and expires in `left`.
-std::string holder_text(const core::LockValue& value, Duration left, const LockKey& key);
+std::string holder_text(const core::LockValue& value, Duration left, const LockKey& key,
+                        LeaseEnd end = LeaseEnd::shown);
 
 /// Returns "alice on web-07", or only the host if no user is stored.
 std::string user_and_host(const core::Origin& origin);

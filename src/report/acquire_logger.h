@@ -10,6 +10,7 @@
 #include "base/time.h"
 #include "config/config.h"
 #include "core/run.h"
+#include "render/holder_text.h"
 #include "report/server_warnings.h"
 #include "report/stall_detector.h"
 #include "report/wait_progress.h"
@@ -40,7 +41,7 @@ class AcquireLogger {
  private:
   std::uint32_t slots() const { return run_.lease().config().slots; }
   bool waiting() const;
-  std::string describe_holder(TimePoint now) const;
+  std::string describe_holder(TimePoint now, render::LeaseEnd end = render::LeaseEnd::shown) const;
   /// The limit that ends the wait if the lock stays held, or else if the servers stay unavailable.
   core::WaitLimit current_limit(bool is_held) const;
   std::string timeout_prefix(TimePoint now) const;

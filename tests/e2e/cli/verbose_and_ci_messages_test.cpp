@@ -60,7 +60,9 @@ TEST_CASE("a pipeline's log has the holder's note in the first message and in th
     REQUIRE(lines.size() >= 2);
     CHECK(contains(lines[0], " of 3.0s" + ahead + ": " + phrase::kHeldBy));
     CHECK(lines[0].ends_with("; note: " + url));
+    CHECK_FALSE(contains(lines[0], "lease ends"));
     CHECK(contains(lines[1], "gave up after "));
+    CHECK(contains(lines[1], ", lease ends in "));
     CHECK(lines[1].ends_with("; note: " + url));
   };
   Run first = waiter().args({"job", "true"}).start();
