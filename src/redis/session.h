@@ -29,6 +29,8 @@ struct IoContext {
   LookupCache& lookups;
   /// nullptr if no server uses TLS.
   Tls* tls = nullptr;
+  /// There are several URLs, so a silent server is likelier to hang than to need another scheme.
+  bool has_several_servers = false;
   /// The Endpoint::display() of each node that has replied. Copies of this context share it.
   std::shared_ptr<std::set<std::string>> replied = std::make_shared<std::set<std::string>>();
 };
@@ -93,9 +95,8 @@ class Session {
   std::string pending() const { return timeout_text(os::EventLoop::now() - started_at_); }
   /// The error message for a command that has had no reply for `waited`.
   std::string no_reply_text(Duration waited) const;
-  /// The end of a message about a missing reply; may be empty. It suggests TLS if the node has
-  /// never replied: a TLS port closes a plain-text connection without a message, or stays silent.
-  const char* tls_hint() const;
+  /// The end of a message about a reply that has timed out; may be empty.
+  const char* timeout_hint() const { return io_.has_several_servers ? "" : tls_hint(); }
   /// Queues one command. The session must be ready.
   void command(const std::vector<std::string>& arguments) { connection_->command(arguments); }
   void flush() { connection_->flush(); }
@@ -127,6 +128,9 @@ class Session {
   void send_setup();
   void become_ready();
   std::optional<Failure> check_setup_reply(SetupStep setup, const Reply& reply) const;
+  /// Suggests TLS if the node has never replied: a TLS port closes a plain-text connection without
+  /// a message, or stays silent.
+  const char* tls_hint() const;
   std::string timeout_text(Duration waited) const;
   void report(Events events);
   void end(Failure failure);

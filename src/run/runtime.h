@@ -49,7 +49,7 @@ class Runtime {
   /// The start of an attempt; cached, so that all servers get the same value.
   WallTimeMs attempt_start(core::Attempt attempt);
   Token token(core::Attempt attempt);
-  void add_client(ServerIndex server, const redis::Url& url);
+  void add_client(ServerIndex server, const redis::Url& url, const redis::IoContext& io);
   client::LeaseTimeouts client_timeouts() const;
   bool may_be_duplicate(ServerIndex server) const;
   void start_keeper();

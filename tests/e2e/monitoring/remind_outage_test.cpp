@@ -240,9 +240,8 @@ TEST_CASE("a check spends the timeout once on one server of three that hangs") {
   quorum[1].pause();
   const ProcessResult result = run_with_one_timeout(quorum.arguments() + kCheck);
   CHECK_EXIT(result, exit_with(0));
-  CHECK(contains(result.err, quorum[1].name() + ": " + phrase::kNoReply +
-                                 " for 4s (for a TLS port, change redis to rediss in the URL)" +
-                                 kStillQuorum));
+  CHECK(
+      contains(result.err, quorum[1].name() + ": " + phrase::kNoReply + " for 4s" + kStillQuorum));
 }
 
 TEST_CASE("a check spends the timeout once if its only server hangs") {

@@ -3,6 +3,7 @@
 #include <sys/stat.h>
 
 #include <algorithm>
+#include <array>
 #include <filesystem>
 #include <string>
 #include <vector>
@@ -15,6 +16,8 @@
 
 namespace redlock::test {
 namespace {
+
+using std::string_literals::operator""s;
 
 /// A server with a TLS port behind a proxy, and a plain port for the test.
 struct TlsServer {
@@ -446,6 +449,30 @@ TEST_CASE("a port that stays silent after a plain request gets the hint about re
       CHECK_EXIT(result, exit_with(69));
       CHECK_MESSAGE(contains(result.out + result.err, "change redis to rediss"), result.out,
                     result.err);
+    }
+  }
+}
+
+TEST_CASE("a server that hangs while others of the quorum reply gets no hint about its scheme") {
+  const Certificates certificates;
+  std::array<TlsServer, 3> servers{TlsServer(certificates), TlsServer(certificates),
+                                   TlsServer(certificates)};
+  servers[0].server.pause();
+  servers[1].server.pause();
+
+  for (const bool uses_tls : {false, true}) {
+    CAPTURE(uses_tls);
+    std::vector<std::string> options{"--connect-timeout", "1s", "--min-uptime", "0"};
+    if (uses_tls) options.append_range(std::array{"--cacert"s, certificates.ca_certificate()});
+    for (const TlsServer& tls : servers)
+      options.append_range(std::array{"-r"s, uses_tls ? tls.url() : tls.server.url()});
+
+    for (const Launch& launch :
+         {redlock(options).args({"job", "true"}), redlock(options).args({"--status", "job"})}) {
+      const ProcessResult result = launch.run();
+      CHECK_EXIT(result, exit_with(69));
+      CHECK_MESSAGE(contains(result.out + result.err, "no reply"), result.out, result.err);
+      CHECK_MESSAGE(!contains(result.out + result.err, " in the URL"), result.out, result.err);
     }
   }
 }
