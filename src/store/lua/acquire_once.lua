@@ -98,7 +98,7 @@ if is_error(reply) then return reply end
 
 local zone = ''
 if SCHEDULE ~= '' then
-  local pattern = ' %[schedule=[^;]*;zone=([^;]*);'
+  local pattern = ' %[schedule=[^;%[]*;zone=([^;]*);'
   zone = stored.starts:match(pattern) or stored.record:match(pattern) or ''
 end
 

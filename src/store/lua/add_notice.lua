@@ -54,7 +54,7 @@ local kept, reporter, quiet_until, has_cause = {''}, RUN_ID, QUIET_UNTIL, false
 local counts = {[true] = 0, [false] = 0}
 counts[SUBJECT == '-'] = 1
 for notice in notices:gmatch('\t[^\t]+') do
-  local run, quiet, cause, subject, time = notice:match('@(%S+) (%d+) (%S+) (%S+) (%d+)')
+  local run, quiet, cause, subject, time = notice:match('^[^@]*@(%S+) (%d+) (%S+) (%S+) (%d+)')
   local cause_matches = cause == CAUSE or not PER_CAUSE
   if subject == SUBJECT and subject ~= '-' and cause_matches then return store(text, run, quiet) end
 

@@ -25,7 +25,7 @@ local MAX_PAUSES = 16
 local adds = ACTION == 'add'
 
 local function user_of(text)
-  return text:match(' %[(.-):') or ''
+  return text:match(' %[([^:]*)') or ''
 end
 
 local function is_selected(pause)

@@ -17,6 +17,11 @@ local function parse_start(start)
   return state, run, tonumber(attempt) * 2 + (state == 'running' and 0 or 1)
 end
 
+-- Returns `starts` as an archive stores them.
+local function without_details(starts)
+  return (starts:gsub(' %[%a[^\t]*', function(rest) return rest:match('^.*%](.*)') or rest end))
+end
+
 -- Returns `starts` with `added` merged in. Each run keeps only its start with the highest rank.
 local function merge_start(starts, added)
   local _, new_run, new_rank = parse_start(added)
@@ -52,7 +57,7 @@ local function read_occurrence()
 
   if starts == '' then
     starts = older
-  elseif older ~= starts:gsub(' %[%a[^\t]*%]', '') then
+  elseif older ~= without_details(starts) then
     for start in older:gmatch('[^\t]+') do starts = merge_start(starts, start) end
   end
   return {starts = starts, record = record, archive = archive, is_archived = older ~= ''}
@@ -73,7 +78,7 @@ local function record_start(stored)
   local record, evicted = trim_record(OCCURRENCE .. starts .. '\n' .. stored.record)
 
   if stored.archive then
-    local lines = OCCURRENCE .. stored.starts:gsub(' %[%a[^\t]*%]', '') .. '\n' .. stored.archive
+    local lines = OCCURRENCE .. without_details(stored.starts) .. '\n' .. stored.archive
     local dropped = ''
     if not stored.is_archived then lines, dropped = trim_archive(lines, START) end
     if dropped ~= '' then evicted = dropped end

@@ -11,7 +11,7 @@ local MAX_RECORD_LINES = 128
 local MAX_ARCHIVED_TIMES = 32
 local MAX_ARCHIVED_IDS = 140
 
-local SCHEDULED = ' %[schedule=[^;]*;'
+local SCHEDULED = ' %[schedule=[^;%[]*;'
 local SCHEDULED_SUCCESS = '\tsuccess [^\t\n]* %[schedule='
 -- The form of a time, which an ID of --once-for can have too. A script cannot evaluate a schedule,
 -- so this is its only test.
