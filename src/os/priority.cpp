@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <cstdint>
 #include <optional>
 
@@ -14,9 +15,6 @@
 
 namespace redlock::os {
 namespace {
-
-constexpr int kLowestNice = -20;
-constexpr std::uint64_t kShortestSliceNs = 100'000;
 
 /// The first version of `sched_attr`, which glibc declares only since 2.41.
 struct SchedulingAttributes {
@@ -35,17 +33,24 @@ struct Priority {
   std::uint64_t slice_ns = 0;  ///< 0 for the kernel's default
 };
 
-/// The priority of this process before raise_priority(0).
+constexpr Priority kRaised{.nice = -20, .slice_ns = 100'000};
+
+/// The priority that this process had before raise_priority(); nullopt if that has done nothing.
 std::optional<Priority> inherited_priority;
 
 int nice_of(pid_t process) {
   return ::getpriority(PRIO_PROCESS, static_cast<id_t>(process));
 }
 
-Priority own_priority() {
+/// Returns nullopt if the nice value cannot be read, and so could not be restored.
+std::optional<Priority> priority_of(pid_t process) {
+  errno = 0;
+  const int nice = nice_of(process);
+  if (errno != 0) return std::nullopt;
+
   SchedulingAttributes attributes;
-  ::syscall(SYS_sched_getattr, 0, &attributes, sizeof attributes, 0);
-  return {.nice = nice_of(0), .slice_ns = attributes.runtime};
+  ::syscall(SYS_sched_getattr, process, &attributes, sizeof attributes, 0);
+  return Priority{.nice = nice, .slice_ns = attributes.runtime};
 }
 
 /// Uses one system call for each value, because either can be refused.
@@ -57,6 +62,11 @@ void set_priority(pid_t process, const Priority& priority) {
   ::syscall(SYS_sched_setattr, process, &attributes, 0);
 }
 
+/// Uses the same kinds of argument as the real calls, because a filter can depend on them.
+void try_priority_calls() {
+  if (priority_of(::getpid())) set_priority(::getpid(), kRaised);
+}
+
 void set_realtime_policy() {
   const sched_param lowest{.sched_priority = 1};
   ::sched_setscheduler(0, SCHED_RR | SCHED_RESET_ON_FORK, &lowest);
@@ -64,20 +74,24 @@ void set_realtime_policy() {
 
 }  // namespace
 
-void raise_priority(pid_t process) {
-  static const bool is_allowed = is_seccomp_safe([] { set_priority(0, own_priority()); });
-  if (!is_allowed) return;
+void raise_priority() {
+  if (inherited_priority || !is_seccomp_safe(try_priority_calls)) return;
 
-  if (process == 0 && !inherited_priority) inherited_priority = own_priority();
-  set_priority(process, {.nice = kLowestNice, .slice_ns = kShortestSliceNs});
+  inherited_priority = priority_of(::getpid());
+  share_priority(::getpid());
+}
+
+void share_priority(pid_t process) {
+  if (inherited_priority) set_priority(process, kRaised);
 }
 
 void restore_priority() {
   if (!inherited_priority) return;
 
   // Keep a higher nice value, which renice(1) may have set since.
-  set_priority(0, {.nice = std::max(inherited_priority->nice, nice_of(0)),
-                   .slice_ns = inherited_priority->slice_ns});
+  const pid_t self = ::getpid();
+  set_priority(self, {.nice = std::max(inherited_priority->nice, nice_of(self)),
+                      .slice_ns = inherited_priority->slice_ns});
   inherited_priority.reset();
 }
 

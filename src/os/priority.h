@@ -7,12 +7,15 @@
 
 namespace redlock::os {
 
-/// Gives `process` (0 for the caller) the nice value -20 and the shortest time slice. The former
-/// needs CAP_SYS_NICE, and the latter Linux 6.12. The policy is kept: a real-time one would let
-/// RLIMIT_RTTIME kill a long run. Children inherit both, so they must call restore_priority().
-void raise_priority(pid_t process);
+/// Gives the caller the nice value -20 and the shortest time slice. The former needs CAP_SYS_NICE,
+/// and the latter Linux 6.12. The policy is kept: a real-time one would let RLIMIT_RTTIME kill a
+/// long run. Children inherit both, so they must call restore_priority().
+void raise_priority();
 
-/// In a forked child, undoes the parent's raise_priority(0), if any. SCHED_FLAG_RESET_ON_FORK would
+/// After raise_priority(), does the same for another process of this user.
+void share_priority(pid_t process);
+
+/// In a forked child, undoes the parent's raise_priority(), if any. SCHED_FLAG_RESET_ON_FORK would
 /// also discard the nice value that the user has chosen.
 void restore_priority();
 

@@ -33,7 +33,8 @@ void Runtime::start_keeper() {
   feed_server_events();
 }
 
-/// The keeper has no output, and leaves all reports to the original process.
+/// The keeper inherits the raised priority, because it renews the lease beside the survivors. It
+/// has no output, and leaves all reports to the original process.
 void Runtime::run_as_keeper() {
   try {
     ::setsid();

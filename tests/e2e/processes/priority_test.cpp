@@ -108,5 +108,13 @@ TEST_CASE("a run survives a filter that denies one of the scheduler's system cal
   }
 }
 
+TEST_CASE("a nice value that cannot be read is not changed") {
+  const RedisServer server;
+  const SeccompFilter filter{SYS_getpriority, SECCOMP_RET_ERRNO | EPERM};
+  const Run run = redlock(server, {"job", "sleep", "1h"}).seccomp(filter).start();
+  CHECK(nice_of(run.command()) == nice_of(0));
+  CHECK(nice_of(run.pid()) == nice_of(0));
+}
+
 }  // namespace
 }  // namespace redlock::test::priority
