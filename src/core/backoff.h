@@ -57,6 +57,7 @@ class Backoff {
   };
 
   bool awaits_queues(const LeaseContext& context) const;
+  bool may_recheck(const LeaseContext& context, TimePoint when) const;
 
   std::vector<Queue> queues_;
   TimePoint began_;  ///< the poll intervals count from here

@@ -32,6 +32,19 @@ expect b's job begins by 10.1s
   }
 }
 
+TEST_CASE("a distant waiter behind a paused one is not overtaken") {
+  CHECK_SCENARIO(R"(
+nodes 1   ttl 30s   min-uptime 0s   hosts 4
+0s     c's requests reach node 1 150ms late
+0s     a runs a job of 5s
+1s     b runs a job of 1s
+2s     c runs a job of 1s
+3s     d runs a job of 1s
+4s     b's runner is paused
+expect c's job ends before d's begins
+)");
+}
+
 TEST_CASE("several paused waiters delay the next by 0.6 s") {
   CHECK_SCENARIO(R"(
 nodes 1   ttl 30s   min-uptime 0s   hosts 6
