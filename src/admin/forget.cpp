@@ -82,7 +82,11 @@ job::Job read_job_to_forget(const config::Config& config, client::BatchClient& c
   return job;
 }
 
+/// Whether --break holds `lock`. A minority decides only if no quorum agrees on another holder.
 bool is_broken(const job::Lock* lock) {
+  if (lock->state == job::Lock::State::held)
+    return lock->status->value.kind == core::LockValue::Kind::broken;
+
   return std::ranges::any_of(lock->servers, [](const job::Lock::Server& server) {
     return server.has_key() && server.status->value.kind == core::LockValue::Kind::broken;
   });
