@@ -1,6 +1,7 @@
 // Uses strace to inject signals and errors at each system call before COMMAND starts.
 #include <doctest/doctest.h>
 #include <signal.h>
+#include <sys/prctl.h>
 
 #include <algorithm>
 #include <cstdlib>
@@ -29,21 +30,26 @@ struct TracedStartup {
                         strace_options);
   }
   /// Stops COMMAND between fork and exec, before it sets its parent-death signal: strace skips the
-  /// first prctl() of each process and stops the caller. In the runner and the guard that call is
-  /// not essential, and stop_before_exec() resumes them.
+  /// first prctl() of each process and stops the caller. In the runner and its children that call
+  /// is not essential, and stop_before_exec() resumes them.
   Launch launch_with_exec_stop() {
     return launch({"-e", "inject=prctl:retval=0:signal=SIGSTOP:when=1"});
   }
   pid_t stop_before_exec(const Run& run) const {
-    for (std::size_t i = 0; i < kOthers; ++i) ::kill(stopped(i), SIGCONT);
-    const pid_t command = stopped(kOthers);
+    pid_t command = 0;
+    for (std::size_t i = 0; i < starting_count(); ++i) {
+      const pid_t pid = stopped(i);
+      const bool is_command = pid != run.pid() && process_stat(pid).value().parent != run.pid();
+      if (is_command) command = pid;
+      if (!is_command) ::kill(pid, SIGCONT);
+    }
     REQUIRE(proc_link(command, "exe") == proc_link(run.pid(), "exe"));
     return command;
   }
   /// Waits for the end of `run`, and resumes the processes that are stopped after COMMAND. Under a
   /// seccomp filter, as in a container, redlock-run tries some system calls in a child process.
   ProcessResult finish(Run& run) const {
-    std::size_t next = kOthers + 1;
+    std::size_t next = starting_count();
     REQUIRE(wait_until([&] {
       for (const std::vector<pid_t> all = all_stopped(); next < all.size(); ++next)
         ::kill(all[next], SIGCONT);
@@ -73,8 +79,8 @@ struct TracedStartup {
     return all_stopped()[before];
   }
 
-  /// The runner and the guard, which are stopped before COMMAND.
-  static constexpr std::size_t kOthers = 2;
+  /// The runner, the guard, COMMAND, and under a seccomp filter one such child of the runner.
+  static std::size_t starting_count() { return ::prctl(PR_GET_SECCOMP) > 0 ? 4 : 3; }
 };
 
 /// The runner's system calls from the creation of its signalfd until COMMAND's startup is complete,
