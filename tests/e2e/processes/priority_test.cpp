@@ -84,9 +84,11 @@ TEST_CASE("COMMAND and a password command are scheduled as without redlock-run")
                   .start();
     run.run_until([&run] { return !run.out().empty(); });
 
-    // The next connection fetches the password again.
-    server.disconnect_clients();
-    run.run_until([&log] { return lines_of(read_file(log)).size() > 1; });
+    // A new connection fetches the password again, unless the last fetch was slow and is recent.
+    run.run_until([&] {
+      server.disconnect_clients();
+      return lines_of(read_file(log)).size() > 1;
+    });
     touch(dir.file("go"));
     CHECK_EXIT(run.wait(), exit_with(0));
     CHECK(run.out() == expected);
