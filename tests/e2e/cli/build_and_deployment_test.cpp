@@ -8,6 +8,7 @@
 
 #include "base/static_build.h"
 #include "support/program/lock_run.h"
+#include "support/runner/skip.h"
 #include "support/servers/certificates.h"
 
 namespace redlock::test {
@@ -33,12 +34,71 @@ TEST_CASE("a copy of the executable works alone and can be replaced under a hold
 }
 
 // RR_BINARY selects another build. The sanitized one is not PIE, so that it starts faster.
-TEST_CASE("the executable is PIE and uses the system's OpenSSL" *
-          doctest::skip(is_static_build() || std::getenv("RR_BINARY") != nullptr)) {
-  const std::string dynamic = Launch({"readelf", "--dynamic", binary()}).run().out;
+bool is_own_dynamic_build() {
+  return !is_static_build() && std::getenv("RR_BINARY") == nullptr;
+}
+
+std::string read_elf(const std::string& option) {
+  return Launch({"readelf", option, binary()}).run().out;
+}
+
+Requirement is_release_build() {
+  return {!contains(read_elf("--dynamic"), "libstdc++"), "a build with RR_STATIC=PARTIAL"};
+}
+
+TEST_CASE("the executable is PIE, and its relocations are read-only" *
+          doctest::skip(!is_own_dynamic_build())) {
+  const std::string dynamic = read_elf("--dynamic");
   CHECK(contains(dynamic, " PIE"));
-  CHECK(contains(dynamic, "libssl.so"));
+  CHECK(contains(dynamic, "BIND_NOW"));
   CHECK(contains(dynamic, "libc.so"));
+  CHECK(contains(read_elf("--segments"), "GNU_RELRO"));
+}
+
+TEST_CASE("the release executable names OpenSSL, but does not link it" *
+          doctest::skip(!is_own_dynamic_build())) {
+  SKIP_UNLESS(is_release_build());
+  INFO("add the functions that `nm -Du` shows to src/redis/openssl_loader.cpp");
+  const std::string dynamic = read_elf("--dynamic");
+  CHECK(!contains(dynamic, "libssl"));
+  CHECK(!contains(dynamic, "libcrypto"));
+  CHECK(contains(read_elf("--string-dump=.note.dlopen"), R"("soname":["libssl.so.)"));
+}
+
+TEST_CASE("without a usable OpenSSL, jobs run, and TLS fails with the cause" *
+          doctest::skip(!is_own_dynamic_build())) {
+  SKIP_UNLESS(is_release_build());
+  const std::string note = read_elf("--string-dump=.note.dlopen");
+  const std::size_t start = note.find("libssl.so.");
+  REQUIRE(start != std::string::npos);
+  const std::string soname = note.substr(start, note.find('"', start) - start);
+
+  const TempDir dir;
+  std::string cause;
+  SUBCASE("not a library") {
+    dir.write(soname, "");
+    cause = "file too short";
+  }
+  SUBCASE("without the functions") {
+    std::filesystem::copy_file(RR_EMPTY_MODULE, dir.file(soname));
+    cause = "undefined symbol";
+  }
+
+  const RedisServer server;
+  const auto run = [&](const std::string& url, const std::vector<std::string>& args) {
+    return Launch({binary(), "-r", url}).args(args).env("LD_LIBRARY_PATH", dir.path()).run();
+  };
+  CHECK_EXIT(run(server.url(), {"job", "sh", "-c", "exit 5"}), exit_with(5));
+  CHECK_EXIT(run(server.url(), {"--history", "job"}), exit_with(0));
+
+  const std::string tls_url = replace_all(server.url(), "redis://", "rediss://");
+  for (const ProcessResult& result :
+       {run(tls_url, {"-q", "--on-error", "run", "job", "true"}), run(tls_url, {"--check"})}) {
+    CHECK_EXIT(result, exit_with(78));
+    CHECK(contains(result.err, "TLS needs OpenSSL"));
+    CHECK(contains(result.err, cause));
+    CHECK(contains(result.err, "install the package that contains " + soname));
+  }
 }
 
 /// CMake runs the compiler several times, which is slow on a busy machine.
