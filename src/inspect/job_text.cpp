@@ -57,6 +57,16 @@ std::string details_text(const job::Job& job, const store::LockStatus& status) {
   return fmt::to_string(fmt::join(facts, ", "));
 }
 
+/// Whether every server could be read, and has the same key.
+bool do_servers_agree(const job::Lock& lock) {
+  const std::optional<store::LockStatus>& first = lock.servers.front().status;
+  return first && std::ranges::all_of(lock.servers, [&first](const job::Lock::Server& server) {
+           const std::optional<store::LockStatus>& own = server.status;
+           return own && own->exists == first->exists && own->value.token == first->value.token &&
+                  own->pause.has_value() == first->pause.has_value();
+         });
+}
+
 std::string servers_text(const job::Job& job, const job::Lock& lock) {
   std::vector<std::vector<std::string>> rows{{"SERVER", "STATE"}};
   for (const job::Lock::Server& server : lock.servers) {
@@ -141,7 +151,7 @@ std::string status_text(const job::Job& job) {
 
   if (!job.is_only_paused(lock)) text += label + state_text(job, lock) + '\n';
   if (lock.state == job::Lock::State::held) text += detail_line(details_text(job, *lock.status));
-  if (job.server_count() > 1 || is_unknown) text += servers_text(job, lock);
+  if (!do_servers_agree(lock)) text += servers_text(job, lock);
   return text;
 }
 

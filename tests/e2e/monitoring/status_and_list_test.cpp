@@ -2,6 +2,9 @@
 #include <doctest/doctest.h>
 #include <signal.h>
 
+#include <array>
+#include <atomic>
+#include <list>
 #include <memory>
 #include <nlohmann/json.hpp>
 #include <string>
@@ -13,6 +16,7 @@
 #include "support/program/lock_run.h"
 #include "support/program/phrases.h"
 #include "support/servers/cluster.h"
+#include "support/servers/gateway.h"
 #include "support/servers/quorum.h"
 
 namespace redlock::test {
@@ -70,6 +74,25 @@ TEST_CASE("--status shows the holder, remaining lease and waiters of a held lock
   CHECK(json["holder"]["pid"] == holder.pid());
   CHECK(json["ends_in_ms"] > 0);
   CHECK(json["servers"].size() == 1);
+}
+
+TEST_CASE("--status lists the servers of a quorum only if one differs or has failed") {
+  Quorum quorum(3);
+  const auto lists_servers = [&quorum](int status) {
+    const ProcessResult result = redlock(quorum, {"--status", "job"}).run();
+    CHECK_EXIT(result, exit_with(status));
+    return contains(result.out, quorum[0].name());
+  };
+  CHECK(!lists_servers(0));
+  quorum[2].set(kJobKey, "");
+  CHECK(lists_servers(0));
+
+  quorum.each(0, 3, [](RedisServer& server) { server.set(kJobKey, "one"); });
+  CHECK(!lists_servers(75));
+  quorum[2].set(kJobKey, "another");
+  CHECK(lists_servers(75));
+  quorum[2].stop();
+  CHECK(lists_servers(75));
 }
 
 TEST_CASE("--status lists servers that disagree, and needs replies from a majority") {
@@ -150,6 +173,31 @@ TEST_CASE("--list shows held locks and no other keys") {
   const ProcessResult table = redlock(server, {"--list"}).run();
   CHECK(table.out.starts_with("NAME         HOLDER"));
   CHECK(contains(table.out, "\ntheirs       another program"));
+}
+
+TEST_CASE("a listing reads the jobs from all servers of a quorum at once") {
+  Quorum quorum(3);
+  quorum.each(0, 3, [](RedisServer& server) { server.set(kJobKey, "other"); });
+
+  // No server gets its script until the others have been sent theirs.
+  std::array<std::atomic<bool>, 3> has_script{};
+  std::list<Gateway> gateways;
+  StringList args{binary(), "--list", "--connect-timeout", "1m"};
+  std::atomic<bool> has_waited_in_vain = false;
+  for (std::size_t i = 0; i < has_script.size(); ++i) {
+    const auto rule = [&, i](const Gateway::Command& command, bool) {
+      if (!command[0].starts_with("EVAL") || has_script[i].exchange(true)) return command;
+      const auto have_all = [&] { return has_script[0] && has_script[1] && has_script[2]; };
+      if (!wait_until(have_all)) has_waited_in_vain = true;
+      return command;
+    };
+    args.insert(args.end(), {"-r", gateways.emplace_back(quorum[i].port(), rule).url()});
+  }
+
+  const ProcessResult result = Launch(args).run(kComputeTimeout);
+  CHECK_EXIT(result, exit_with(0));
+  CHECK_MESSAGE(contains(result.out, "3 of 3"), result.out);
+  CHECK(!has_waited_in_vain);
 }
 
 TEST_CASE("--list scans all masters of a cluster") {
