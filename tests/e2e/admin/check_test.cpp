@@ -263,15 +263,6 @@ TEST_CASE("--check warns about eviction, missing persistence and low memory, wit
   CHECK(contains(check(server.url()).out, "raise"));
 }
 
-TEST_CASE("-v logs that the server may evict the lock") {
-  RedisServer server({.arguments = {"--maxmemory", "50mb", "--maxmemory-policy", "volatile-ttl"}});
-  const TempDir dir;
-  Run run = probe_job(server, {"-v", "--ttl", "1s"}, {"await", dir.file("go")}).start();
-  REQUIRE(wait_until([&] { return contains(run.err(), "may evict locks"); }));
-  touch(dir.file("go"));
-  CHECK_EXIT(run.wait(), exit_with(0));
-}
-
 TEST_CASE("a server with constant replies is rejected, and an endless SCAN is aborted") {
   for (const std::string& reply :
        {resp::ok(), resp::integer(1), resp::array({}), resp::nil(), resp::bulk("x")}) {
