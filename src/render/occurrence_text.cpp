@@ -66,9 +66,9 @@ std::string ending_text(const core::Start& start) {
 }
 
 std::string forget_advice(const config::LockConfig& lock) {
-  std::string text = fmt::format("first use the same server options with --forget {} --once-for {}",
-                                 shell_argument(lock.name.get(), "NAME"),
-                                 shell_argument(lock.occurrence.id, "ID"));
+  std::string text = fmt::format(
+      "first clear the occurrence on the same server with --forget {} --once-for {}",
+      shell_argument(lock.name.get(), "NAME"), shell_argument(lock.occurrence.id, "ID"));
   if (lock.prefix != config::kDefaultPrefix)
     text += " --prefix " + shell_argument(lock.prefix, "PREFIX");
   return text;

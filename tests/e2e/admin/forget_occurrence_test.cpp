@@ -369,8 +369,7 @@ TEST_CASE("a refusal shows arguments that a shell passes to --forget unchanged, 
   }
   const OnceJob job(server);
   CHECK_EXIT(job.run("a\tb"), exit_with(0));
-  CHECK(contains(job.run("a\tb").err,
-                 "first use the same server options with --forget job --once-for ID\n"));
+  CHECK(contains(job.run("a\tb").err, "on the same server with --forget job --once-for ID\n"));
   CHECK_EXIT(forget(job, "a\tb"), exit_with(0));
 }
 
