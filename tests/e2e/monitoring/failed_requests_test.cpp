@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "base/text.h"
+#include "e2e/once_job.h"
 #include "support/network/fault_proxy.h"
 #include "support/program/lock_run.h"
 #include "support/runner/test_size.h"

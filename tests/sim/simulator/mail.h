@@ -1,5 +1,5 @@
-// The errors that runs print with -q, for which cron would send mail. The real IncidentFinder finds
-// the incidents; this file models their vote in src/run/report_once.cpp.
+// The errors that runs print with -q, for which cron would send mail. The incidents come from the
+// real find_incidents(); this file models their vote in src/run/report_once.cpp.
 #pragma once
 
 #include <memory>

@@ -24,15 +24,17 @@ inline const std::string kLastRun = "last run ";
 inline const std::string kNoEndRecorded = "no end recorded";
 inline const std::string kSlotsHeld = "slots held";
 
-// inspect/monitoring_check.cpp
-inline const std::string kNoEarlierState = "this check has no earlier state";
-inline const std::string kNoSuccessRecorded = "no success recorded";
-
 // inspect/schedule_text.cpp
 inline const std::string kOverdueBy = "overdue by ";
 
 // job/read_job.cpp and store/occurrences.cpp
 inline const std::string kInvalidValue = "does not contain a valid";
+
+// monitor/evaluation.cpp
+inline const std::string kNoSuccessRecorded = "no success recorded";
+
+// monitor/remind.cpp
+inline const std::string kNoEarlierState = "this check has no earlier state";
 
 // os/replace_file.cpp
 inline const std::string kCannotWrite = "cannot write ";
@@ -40,20 +42,25 @@ inline const std::string kCannotWrite = "cannot write ";
 // redis/errors.cpp
 inline const std::string kRequiresPassword = "requires a password";
 
+// render/holder_text.cpp
+inline const std::string kHeldBy = "held by ";
+inline const std::string kPausedBy = "paused by ";
+inline const std::string kRemovedWithBreak = "removed with --break";
+
+// render/occurrence_text.cpp
+inline const std::string kAlreadyDone = "already done";
+inline const std::string kExitedWithStatus = "exited with status ";
+inline const std::string kRecordedNoResult = "recorded no result";
+
 // report/acquire_logger.cpp
 inline const std::string kWaitingFor = "waiting for ";
 inline const std::string kWaitingUpTo = "waiting up to ";
 
-// report/command_logger.cpp and report/occurrence_text.cpp
+// report/command_logger.cpp and render/occurrence_text.cpp
 inline const std::string kTerminatedBy = "terminated by ";
 
 // report/command_text.cpp
 inline const std::string kHoldingUntilExit = "holding the lock until they exit";
-
-// report/holder_text.cpp
-inline const std::string kHeldBy = "held by ";
-inline const std::string kPausedBy = "paused by ";
-inline const std::string kRemovedWithBreak = "removed with --break";
 
 // report/incident_text.cpp
 inline const std::string kDidNotStartWithin = "did not start within ";
@@ -65,11 +72,6 @@ inline const std::string kWasSkipped = "was skipped";
 // report/lease_logger.cpp
 inline const std::string kLeaseLost = "lease lost";
 inline const std::string kNotReleased = "not released";
-
-// report/occurrence_text.cpp
-inline const std::string kAlreadyDone = "already done";
-inline const std::string kExitedWithStatus = "exited with status ";
-inline const std::string kRecordedNoResult = "recorded no result";
 
 // Any request that has timed out; see redis/query.cpp and report/server_warnings.cpp.
 inline const std::string kNoReply = "no reply";
