@@ -297,6 +297,20 @@ expect a's job begins by 0.5s
 )");
 }
 
+TEST_CASE("the false outage check ignores a vote that arrives after the run has given up") {
+  CHECK_SCENARIO(R"(
+nodes 5   ttl 30s   hosts 1
+0s     nodes 4,5 go down
+0s     nodes 1,2 reply 100ms late
+0s     node 3 replies 400ms late
+0s     another client locks node 1 for 150ms
+0s     a runs a job of 1s, waiting 0.3s, on error run
+260ms  a's runner is paused
+0.5s   a's runner resumes
+expect a's job begins by 0.6s
+)");
+}
+
 TEST_CASE("the false held check allows an unrecorded start after the end of the wait") {
   CHECK_SCENARIO(R"(
 nodes 3   ttl 30s   hosts 2   network 0ms

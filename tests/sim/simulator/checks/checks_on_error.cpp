@@ -49,6 +49,8 @@ void Checks::record_vote(const Host& host, const core::Request& request,
   const bool is_refusal = code == core::ReplyCode::held || code == core::ReplyCode::finished;
   const bool is_vote = is_refusal || code == core::ReplyCode::granted;
   if (request.kind != core::RequestKind::acquire || !is_vote) return;
+  // The runner handles its timers first, so a reply can follow the decision to give up.
+  if (host.run()->lease().state() == core::Lease::State::ended) return;
 
   Votes& votes = run.votes[request.attempt];
   ++(is_refusal ? votes.refusals : votes.grants);
