@@ -57,13 +57,19 @@ std::string details_text(const job::Job& job, const store::LockStatus& status) {
   return fmt::to_string(fmt::join(facts, ", "));
 }
 
+/// The remaining times may differ slightly, because servers do not execute a request together.
+bool is_same_key(const store::LockStatus& a, const store::LockStatus& b) {
+  if (!a.exists) return !b.exists && a.pause.has_value() == b.pause.has_value();
+
+  const auto [shorter, longer] = std::minmax(a.remaining, b.remaining);
+  return b.exists && a.value.token == b.value.token && longer <= shorter + Duration::seconds(1);
+}
+
 /// Whether every server could be read, and has the same key.
 bool do_servers_agree(const job::Lock& lock) {
   const std::optional<store::LockStatus>& first = lock.servers.front().status;
   return first && std::ranges::all_of(lock.servers, [&first](const job::Lock::Server& server) {
-           const std::optional<store::LockStatus>& own = server.status;
-           return own && own->exists == first->exists && own->value.token == first->value.token &&
-                  own->pause.has_value() == first->pause.has_value();
+           return server.status && is_same_key(*server.status, *first);
          });
 }
 

@@ -89,6 +89,12 @@ TEST_CASE("--status lists the servers of a quorum only if one differs or has fai
 
   quorum.each(0, 3, [](RedisServer& server) { server.set(kJobKey, "one"); });
   CHECK(!lists_servers(75));
+  quorum[2].set_px(kJobKey, "one", 3'600'000);
+  CHECK(lists_servers(75));
+  quorum.each(0, 2, [](RedisServer& server) { server.set_px(kJobKey, "one", 7'200'000); });
+  CHECK(lists_servers(75));
+
+  quorum.each(0, 2, [](RedisServer& server) { server.set(kJobKey, "one"); });
   quorum[2].set(kJobKey, "another");
   CHECK(lists_servers(75));
   quorum[2].stop();
