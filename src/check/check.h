@@ -31,10 +31,9 @@ std::optional<Finding> run_trial(const config::Config& config, client::BatchClie
                                  bool has_record);
 
 /// Warns of each job that is paused on only some servers, and of each master on which the bounded
-/// search is incomplete. `masters` lists the reachable masters for each URL.
+/// search is incomplete. `masters` are the reachable ones.
 std::vector<Finding> check_pauses(const config::Config& config, client::BatchClient& client,
-                                  const std::vector<std::vector<redis::Endpoint>>& masters,
-                                  Log& log);
+                                  const client::ServerNodes& masters, Log& log);
 
 /// The findings about one server.
 struct ServerFindings {
