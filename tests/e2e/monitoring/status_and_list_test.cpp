@@ -2,8 +2,10 @@
 #include <doctest/doctest.h>
 #include <signal.h>
 
+#include <algorithm>
 #include <array>
 #include <atomic>
+#include <functional>
 #include <list>
 #include <memory>
 #include <nlohmann/json.hpp>
@@ -181,19 +183,32 @@ TEST_CASE("--list shows held locks and no other keys") {
   CHECK(contains(table.out, "\ntheirs       another program"));
 }
 
-TEST_CASE("a listing reads the jobs from all servers of a quorum at once") {
+TEST_CASE("--list and --check read all servers of a quorum at once") {
   Quorum quorum(3);
   quorum.each(0, 3, [](RedisServer& server) { server.set(kJobKey, "other"); });
 
-  // No server gets its script until the others have been sent theirs.
-  std::array<std::atomic<bool>, 3> has_script{};
-  std::list<Gateway> gateways;
-  StringList args{binary(), "--list", "--connect-timeout", "1m"};
+  StringList args{binary(), "--connect-timeout", "1m"};
+  std::function<bool(const Gateway::Command&)> is_read;
+  std::string expected;
+  SUBCASE("the jobs") {
+    args.push_back("--list");
+    is_read = [](const auto& command) { return command[0].starts_with("EVAL"); };
+    expected = "3 of 3";
+  }
+  SUBCASE("the search for pauses") {
+    args.push_back("--check");
+    is_read = [](const auto& command) { return std::ranges::contains(command, "MATCH"); };
+    expected = "trial";
+  }
+
+  // No server gets its first read until the others have been sent theirs.
+  std::array<std::atomic<bool>, 3> has_read{};
+  const auto have_all = [&] { return has_read[0] && has_read[1] && has_read[2]; };
   std::atomic<bool> has_waited_in_vain = false;
-  for (std::size_t i = 0; i < has_script.size(); ++i) {
+  std::list<Gateway> gateways;
+  for (std::size_t i = 0; i < has_read.size(); ++i) {
     const auto rule = [&, i](const Gateway::Command& command, bool) {
-      if (!command[0].starts_with("EVAL") || has_script[i].exchange(true)) return command;
-      const auto have_all = [&] { return has_script[0] && has_script[1] && has_script[2]; };
+      if (!is_read(command) || has_read[i].exchange(true)) return command;
       if (!wait_until(have_all)) has_waited_in_vain = true;
       return command;
     };
@@ -202,7 +217,8 @@ TEST_CASE("a listing reads the jobs from all servers of a quorum at once") {
 
   const ProcessResult result = Launch(args).run(kComputeTimeout);
   CHECK_EXIT(result, exit_with(0));
-  CHECK_MESSAGE(contains(result.out, "3 of 3"), result.out);
+  CHECK_MESSAGE(contains(result.out, expected), result.out);
+  CHECK(have_all());
   CHECK(!has_waited_in_vain);
 }
 
