@@ -195,5 +195,24 @@ TEST_CASE("leader election: cron mails the output of the check") {
   host.check_mails("\nscheduler: no leader found\n");
 }
 
+TEST_CASE("leader election: without root access, the check works with another directory") {
+  SKIP_UNLESS(is_privileged());
+  const Sandbox sandbox(kGroupMember);
+  const std::string command = replace_all(
+      value_in(recipe("Leader election", "--status"), "*/15 * * * * root "), "/run/", "/srv/");
+  const auto mail_of = [](const Launch& check) {
+    const ProcessResult result = check.run();
+    return result.out + result.err;
+  };
+  const Launch without_leader = sandbox.shell(command);
+  const Launch with_leader = sandbox.launch({"redlock-run", "scheduler", "sh", "-c", command});
+
+  const std::string no_leader = "scheduler: no leader found\n";
+  CHECK(mail_of(without_leader) == no_leader);
+  CHECK(mail_of(without_leader) == "");
+  CHECK(mail_of(with_leader) == "");
+  CHECK(mail_of(without_leader) == no_leader);
+}
+
 }  // namespace
 }  // namespace redlock::test::monitor_file
