@@ -203,7 +203,10 @@ void check_stop_at_each_statement(const Shop& shop, const std::string& sql) {
   const std::string file = add_key(database, sql);
   std::vector<std::string> beginnings;
   std::string done;
-  for (const std::string& line : lines_of(file)) beginnings.push_back(done += line + "\n");
+  for (const std::string& line : lines_of(file)) {
+    done += line + "\n";
+    if (line.ends_with(';')) beginnings.push_back(done);
+  }
 
   for (const std::string& before : all_or_sample(beginnings, 2)) {
     INFO("stopped after:\n", before);
@@ -239,6 +242,23 @@ TEST_CASE("beside a writer and after a stop, a file with the key leaves the data
       check_same_data_and_no_repetition(shop, file);
     }
   }
+}
+
+// With these settings, a row for an empty table starts a bulk insert. A duplicate then rolls back
+// the whole transaction, even if it is ignored.
+TEST_CASE("MariaDB: the first key does not make an import without checks lose rows") {
+  SKIP_UNLESS(has_mariadb());
+  const Shop shop(Kind::mariadb);
+  const DatabaseServer& database = shop.database;
+  const std::string import =
+      "SET unique_checks = 0, foreign_key_checks = 0;\nBEGIN;\n" + kKeyHere +
+      "INSERT IGNORE INTO orders VALUES (4, 'open'), (1, 'open'), (5, 'open');\nCOMMIT;\n";
+  const Hosts hosts(database, {script_for(database), add_key(database, import)});
+  shop.restore_rows();
+
+  CHECK_EXIT(hosts.host().run(), exit_with(0));
+  CHECK_SAFETY(database.execute("SELECT id FROM orders ORDER BY id") == "1\n2\n3\n4\n5\n");
+  CHECK_SAFETY(database.rows("job_run") == 1);
 }
 
 }  // namespace
