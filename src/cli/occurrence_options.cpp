@@ -144,7 +144,7 @@ void resolve_occurrence(Settings& settings, config::GetEnv get_env, WallTime now
                      settings.action_source));
   }
 
-  occurrence.max_starts = settings.attempts.value_or(settings.schedule ? 1 : 0);
+  occurrence.max_starts = settings.attempts.value_or(1);
   occurrence.max_delay = settings.max_delay.value_or(Duration::infinite());
   occurrence.has_max_delay = settings.max_delay.has_value();
   if (settings.schedule) apply_schedule(settings, *settings.schedule, get_env, now);

@@ -107,7 +107,7 @@ std::string exhausted_text(const config::LockConfig& lock, const core::Starts& s
     text += fmt::format(": attempt {}{} started {} and {}", starts.size(),
                         starts.size() > core::kMaxStarts ? " or later" : "", origin_text(last),
                         ending_text(last));
-    if (last.state == core::Start::State::running) text += "; check whether its work was completed";
+    text += "; check how much of its work was done";
   }
 
   return fmt::format("{}; to retry, use {}, or {}", text, retry_option(starts),

@@ -62,7 +62,7 @@ TEST_CASE("a POSIX TZ string is valid in CRON_TZ, but not in a calendar expressi
     CHECK(config_of(schedule).warnings.empty());
 }
 
-TEST_CASE("--attempts defaults to 1 with --schedule, and to no limit with --once-for") {
+TEST_CASE("--attempts defaults to 1, with --schedule and with --once-for") {
   variables = {};
   const auto limit = [](Words args) {
     args.insert(args.end(), {"job", "true"});
@@ -70,7 +70,8 @@ TEST_CASE("--attempts defaults to 1 with --schedule, and to no limit with --once
   };
   CHECK(limit({"--schedule", "@daily"}) == 1);
   CHECK(limit({"--schedule", "@daily", "--attempts", "inf"}) == 0);
-  CHECK(limit({"--once-for", "x"}) == 0);
+  CHECK(limit({"--once-for", "x"}) == 1);
+  CHECK(limit({"--once-for", "x", "--attempts", "inf"}) == 0);
   CHECK(limit({"--once-for", "x", "--attempts", "3"}) == 3);
 }
 
