@@ -7,7 +7,6 @@
 #include <optional>
 #include <ranges>
 
-#include "base/duration.h"
 #include "base/printable.h"
 #include "base/wall_time.h"
 #include "inspect/job_text.h"
@@ -25,14 +24,25 @@ using NoticeKind = store::Notice::Kind;
 /// How long after the tolerance a report is repeated: long enough for a daily check, but a new
 /// check does not list old skips.
 constexpr Seconds kMaxReportAge = std::chrono::days(2);
-/// The --max-delay with which redlock-run-guide(7) stores a schedule without running the job.
-constexpr Duration kStoreOnlyDelay = Duration::seconds(1);
 
-/// Whether `skip` was not intended, and nobody has dealt with it. The result must not depend on
-/// data that later runs displace, or a skip would be printed late.
+/// Whether a scheduled run has succeeded since `time`, or has started since and may still succeed.
+bool is_made_up_for(const job::Job& job, WallTime time) {
+  const std::optional<job::Run>& success = job.schedule->last_success;
+  if (success && success->ended() >= time) return true;
+
+  const job::Run* const running = job.history.running();
+  return running != nullptr && !running->occurrence.empty() && running->started >= time;
+}
+
+/// Whether nobody has dealt with `skip`. The result must not depend on data that later successes
+/// displace, or a skip would be printed late.
 bool needs_attention(const job::Job& job, const store::Notice& skip) {
   if (skip.time <= job.acknowledged.time()) return false;
-  if (skip.kind == NoticeKind::late) return skip.detail != format_duration(kStoreOnlyDelay);
+
+  // The remaining kinds show that a line or a clock is wrong, which no success repairs.
+  if (skip.kind == NoticeKind::held || skip.kind == NoticeKind::late ||
+      skip.kind == NoticeKind::other)
+    return !is_made_up_for(job, skip.time);
 
   // If the job no longer has the other schedule, this start has changed it.
   return skip.kind != NoticeKind::other_schedule || skip.detail == job.schedule->expression;
@@ -48,8 +58,9 @@ std::string dialect_remedy(const std::string& stored_schedule) {
 std::string remedy_for_skip(const store::Notice& skip) {
   switch (skip.kind) {
     case NoticeKind::held:
-      return "let the job wait longer (-w), or free the lock sooner (--max-run, or a shorter "
-             "cooldown)";
+      // Whether -w or --max-run would help depends on the job's line, which is not stored.
+      return "rerun the job if necessary, and see \"Skipped occurrences\" in "
+             "redlock-run-troubleshooting(7)";
     case NoticeKind::other_schedule:
       return render::kOtherScheduleAdvice;
     case NoticeKind::wrong_clock:

@@ -11,9 +11,10 @@
 
 namespace redlock::monitor {
 
-/// One event for each cause of which a run has recently reported a skip. A report counts only after
-/// `tolerance`, when it is known whether the skip has made the job overdue. The text starts with
-/// `label`, or is empty if the job is overdue, because the alarm then stands for the skip.
+/// One event for each cause of which a run has recently reported a skip, unless the job has made up
+/// for it. A report counts only after `tolerance`, when it is known whether the skip has made the
+/// job overdue. The text starts with `label`, or is empty if the job is overdue, because the alarm
+/// then stands for the skip.
 std::vector<Alert> skip_alerts(const job::Job& job, Duration tolerance, const std::string& label);
 
 }  // namespace redlock::monitor
