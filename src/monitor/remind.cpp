@@ -81,7 +81,7 @@ std::vector<client::NoticeVote> vote(const config::Config& config, client::Batch
 Alert lost_data_alert(const std::string& server) {
   return {fmt::format("{} lacks the state of this check, so it has lost its data, is new, or was "
                       "unavailable during the first check; to restore the data, see "
-                      "\"Replace a server\" in redlock-run-servers(7)",
+                      "\"Refill a server\" in redlock-run-servers(7)",
                       server),
           kFirstCheck};
 }

@@ -44,7 +44,7 @@ TEST_CASE("a server that has lost its data is named once, with the procedure and
     VirtualTime::restart_empty(site.quorum[1]);
     const Mails mails = mails_at(site.time, kHour, 0, line);
     check_one_mail(mails, {lacks_state(site.quorum[1])});
-    check_one_mail(mails, {"see \"Replace a server\" in redlock-run-servers(7)"});
+    check_one_mail(mails, {"see \"Refill a server\" in redlock-run-servers(7)"});
     CHECK(mails_at(site.time, 2 * kDay, 0, line) == Mails{});
 
     site.erase(1);
