@@ -22,6 +22,7 @@
 #include "os/child_process.h"
 #include "os/clock.h"
 #include "os/descriptors.h"
+#include "os/priority.h"
 #include "os/process_title.h"
 #include "os/procfs.h"
 #include "os/spawn.h"
@@ -198,6 +199,8 @@ void Process::detach() {
 void Process::deferred_setup() {
   setup_at_ = TimePoint::never();
   os::set_process_title(spec_.arguments, kProcessName);
+  os::prepare_realtime_priority();
+
   // Lock the memory if permitted. Otherwise the guard is only slower under memory pressure.
   if (os::is_seccomp_safe(lock_memory)) lock_memory();
 }

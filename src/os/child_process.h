@@ -58,6 +58,8 @@ enum class Until { end, line_end };
 /// either. Returns nullopt and sets errno if pipe or fork fails.
 std::optional<Output> capture_output(const char* const* argv, Until until, std::size_t max_bytes);
 
+bool has_seccomp_filter();
+
 /// Whether `call` can run without being killed by a seccomp(2) filter, such as systemd's
 /// SystemCallFilter=. If a filter is active, tries it in a child; returns false if fork fails.
 /// SIGCHLD must not be ignored, or the status of that child is lost.

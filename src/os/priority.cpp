@@ -37,6 +37,8 @@ constexpr Priority kRaised{.nice = -20, .slice_ns = 100'000};
 
 /// The priority that this process had before raise_priority(); nullopt if that has done nothing.
 std::optional<Priority> inherited_priority;
+/// The result of prepare_realtime_priority().
+bool is_realtime_safe = false;
 
 int nice_of(pid_t process) {
   return ::getpriority(PRIO_PROCESS, static_cast<id_t>(process));
@@ -95,9 +97,12 @@ void restore_priority() {
   inherited_priority.reset();
 }
 
+void prepare_realtime_priority() {
+  is_realtime_safe = is_seccomp_safe(set_realtime_policy);
+}
+
 void use_realtime_priority() {
-  static const bool is_allowed = is_seccomp_safe(set_realtime_policy);
-  if (is_allowed) set_realtime_policy();
+  if (is_realtime_safe || !has_seccomp_filter()) set_realtime_policy();
 }
 
 }  // namespace redlock::os

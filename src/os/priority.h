@@ -19,8 +19,13 @@ void share_priority(pid_t process);
 /// also discard the nice value that the user has chosen.
 void restore_priority();
 
+/// Finds out whether a seccomp filter allows use_realtime_priority(). Under a filter this waits for
+/// a child, which can take seconds beside a busy job, so it must not be called at a deadline.
+void prepare_realtime_priority();
+
 /// Switches the caller, but not its future children, to real-time priority. A fair CPU share cannot
-/// stop a fork storm on a busy host, and with autogroups the nice value does not raise it.
+/// stop a fork storm on a busy host, and with autogroups the nice value does not raise it. Never
+/// blocks; under a seccomp filter, it does nothing before prepare_realtime_priority().
 void use_realtime_priority();
 
 }  // namespace redlock::os
