@@ -157,12 +157,17 @@ add_library(clock_ahead MODULE support/preload/clock_ahead.cpp)
 add_library(crash MODULE support/preload/crash.cpp)
 add_library(host_name MODULE support/preload/host_name.cpp)
 add_library(guard_without_malloc MODULE support/preload/guard_without_malloc.cpp)
+add_library(other_libcrypto MODULE support/preload/other_libcrypto.cpp)
+target_link_options(other_libcrypto PRIVATE
+  LINKER:--version-script=${CMAKE_CURRENT_SOURCE_DIR}/support/preload/other_libcrypto.map)
 target_compile_definitions(rr_e2e INTERFACE
   RR_SLOW_EXEC="$<TARGET_FILE:slow_exec>" RR_LATE_REAPING="$<TARGET_FILE:late_reaping>"
   RR_NEXT_MINUTE="$<TARGET_FILE:next_minute>" RR_CLOCK_AHEAD="$<TARGET_FILE:clock_ahead>"
   RR_HOST_NAME="$<TARGET_FILE:host_name>" RR_GUARD_WITHOUT_MALLOC="$<TARGET_FILE:guard_without_malloc>"
-  RR_PLAIN_VFORK="$<TARGET_FILE:plain_vfork>" RR_CRASH="$<TARGET_FILE:crash>")
-add_dependencies(rr_e2e slow_exec late_reaping next_minute clock_ahead host_name guard_without_malloc plain_vfork crash)
+  RR_PLAIN_VFORK="$<TARGET_FILE:plain_vfork>" RR_CRASH="$<TARGET_FILE:crash>"
+  RR_OTHER_LIBCRYPTO="$<TARGET_FILE:other_libcrypto>")
+add_dependencies(rr_e2e
+  slow_exec late_reaping next_minute clock_ahead host_name guard_without_malloc plain_vfork crash other_libcrypto)
 
 add_library(empty_module MODULE e2e/empty_module.cpp)
 target_compile_definitions(rr_e2e INTERFACE RR_EMPTY_MODULE="$<TARGET_FILE:empty_module>")

@@ -101,6 +101,17 @@ TEST_CASE("without a usable OpenSSL, jobs run, and TLS fails with the cause" *
   }
 }
 
+TEST_CASE("TLS ignores a preloaded libcrypto of another major version" *
+          doctest::skip(!is_own_dynamic_build())) {
+  const Certificates certificates;
+  const ReservedPort port;
+  const RedisServer server({.arguments = certificates.server_arguments(port.number())});
+
+  Launch run({binary(), "-r", "rediss://127.0.0.1:" + std::to_string(port.number()), "--cacert",
+              certificates.ca_certificate(), "job", "sh", "-c", "exit 5"});
+  CHECK_EXIT(run.env("LD_PRELOAD", RR_OTHER_LIBCRYPTO).run(), exit_with(5));
+}
+
 /// CMake runs the compiler several times, which is slow on a busy machine.
 constexpr milliseconds kConfigureTimeout{120'000};
 

@@ -116,5 +116,31 @@ TEST_CASE("a live holder of the previous release with a long TTL is never overla
   }
 }
 
+TEST_CASE(
+    "with --attempts inf, both versions retry an ID as the previous release does by default") {
+  SKIP_UNLESS(has_previous_release());
+  allow_repeats(4);
+  const Args plain{"--once-for", "v1"};
+  const Args retrying{"--once-for", "v1", "--attempts", "inf"};
+  for (const std::size_t servers : {1U, 3U}) {
+    CAPTURE(servers);
+    CrashingJob site(servers);
+    const auto run = [&site](Version version, const Args& line, const std::string& script) {
+      return site.launch(line, script, program_of(version)).run();
+    };
+
+    CHECK_EXIT(run(Version::previous, plain, "exit 3"), exit_with(3));
+    CHECK_REFUSED(run(Version::current, plain, "true"));
+    for (const Version version : {Version::current, Version::previous})
+      CHECK_EXIT(run(version, retrying, "exit 3"), exit_with(3));
+    CHECK_EXIT(run(Version::previous, plain, "exit 3"), exit_with(3));
+    CHECK_EXIT(run(Version::current, retrying, "true"), exit_with(0));
+
+    for (const Version version : kBothVersions)
+      CHECK_EXIT(run(version, plain, "false"), exit_with(0));
+    CHECK(site.job.starts() == "v1;v1;v1;v1;v1;");
+  }
+}
+
 }  // namespace
 }  // namespace redlock::test::mixed_retries

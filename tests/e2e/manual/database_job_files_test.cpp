@@ -143,19 +143,14 @@ TEST_CASE("PostgreSQL: psql reports a failed statement only after the conversion
 
 // --- files that the key does not cover -----------------------------------------------------------
 
-/// The manual's option for such a file. Unlike --schedule, --once-for does not imply it.
-std::string without_retries() {
-  return code_span(kLimitsPage, "Database jobs", "--attempts");
-}
-
 void check_stop_while_staging(const DatabaseServer& database) {
   database.execute("CREATE TABLE staging (amount integer)");
   const Hosts hosts(database, {script_for(database),
                                "DELETE FROM staging;\nINSERT INTO staging SELECT slow();\n"
                                "INSERT INTO invoice SELECT * FROM staging;\n"});
-  Run first = hosts.once_for(without_retries()).start();
+  Run first = hosts.once_for().start();
   first.run_until([&] { return database.running_inserts().size() == 1; });
-  Run waiter = hosts.once_for(without_retries() + " -w 1h").start();
+  Run waiter = hosts.once_for("-w 1h").start();
 
   first.signal(SIGTERM);
   CHECK_EXIT(first.wait(), killed_by(SIGTERM));
@@ -174,10 +169,10 @@ void check_failed_export(const DatabaseServer& database) {
   const Hosts hosts(database, {script_for(database),
                                "DELETE FROM total;\nINSERT INTO total VALUES (1);\n"
                                "INSERT INTO report SELECT * FROM total;\n"});
-  CHECK(contains(hosts.once_for(without_retries()).run().err, "report"));
+  CHECK(contains(hosts.once_for().run().err, "report"));
   database.execute("CREATE TABLE report (amount integer)");
 
-  CHECK_REFUSED(hosts.once_for(without_retries()).run());
+  CHECK_REFUSED(hosts.once_for().run());
   CHECK(database.rows("total") == 1);
   CHECK_EXIT(hosts.once_for("--attempts 2").run(), exit_with(0));
   CHECK(database.rows("total") == 1);
@@ -190,12 +185,12 @@ void check_logged_row_count(const DatabaseServer& database) {
   const Hosts hosts(database,
                     {script_for(database), "INSERT INTO invoice VALUES (1), (2);\n" + log});
 
-  const ProcessResult result = hosts.once_for(without_retries()).run();
+  const ProcessResult result = hosts.once_for().run();
   CHECK_EXIT(result, exit_with(0));
   CHECK_MESSAGE(result.out.ends_with("2\n"), result.out);
 }
 
-TEST_CASE("with --attempts 1, a file of several steps neither duplicates nor loses its results") {
+TEST_CASE("with one attempt, a file of several steps neither duplicates nor loses its results") {
   SKIP_UNLESS(full_size());
   const Kind kind = each_kind();
   SKIP_UNLESS(is_installed(kind));

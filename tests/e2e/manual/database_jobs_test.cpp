@@ -322,13 +322,13 @@ TEST_CASE(
   CHECK(succeeds("--forget billing --once-for 1 --yes"));
   CHECK(!succeeds("--once-for 1 billing ./job"));
   database.execute("DELETE FROM job_run WHERE job = 'billing' AND occurrence = '1'");
-  CHECK(succeeds("--once-for 1 billing ./job"));
+  CHECK(succeeds("--once-for 1 --attempts 2 billing ./job"));
   CHECK(database.rows() == 4);
 
   CHECK(succeeds("--forget billing --once-for 1 --yes"));
   check_refused_by_key(database, hosts.once_for().run());
   CHECK(!succeeds("--acknowledge billing"));
-  check_refused_by_key(database, hosts.once_for().run());
+  check_refused_by_key(database, hosts.once_for("--attempts 2").run());
   const std::string remedy = code_span(kLimitsPage, "Database jobs", "true");
   CHECK_EXIT(hosts.shell(replace_all(remedy, "ID NAME", "1 billing")).run(), exit_with(0));
   CHECK_EXIT(hosts.once_for().run(), exit_with(0));

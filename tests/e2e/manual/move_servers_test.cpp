@@ -37,7 +37,10 @@ class ServerMove {
       sandbox_.write("/etc/" + host + ".conf", configuration, 0640);
   }
 
-  void kill_an_old_server() { other_old_servers_.back()->kill9(); }
+  void kill_an_old_server() {
+    other_old_servers_.back()->kill9();
+    --other_sources_;
+  }
   RedisServer& source() { return sandbox_.server(); }
 
   /// Runs `script` on `host`, which has its own configuration files.
@@ -61,6 +64,11 @@ class ServerMove {
                      const std::string& title = "Move to other servers") {
     std::string block = code_block(kServersPage, title, text);
     if (servers_.size() == 1) block = replace_all(block, "lock-1 lock-2 lock-3", "lock-1");
+    for (std::size_t i = 1; i < 3; ++i) {
+      const std::string target = " lock-" + std::to_string(i + 1) + "\n";
+      const std::string line = i < servers_.size() ? "copy " + source_of(i) + target : "";
+      block = replace_all(block, "copy lock-server" + target, line);
+    }
     return run(host, block);
   }
 
@@ -150,11 +158,17 @@ class ServerMove {
   /// Polled, so that hosts keep starting a time that was done before the move.
   inline static const std::string kNightly = "--schedule '30 2 * * *' --max-delay inf";
 
+  /// The old server from which the new one with this index is copied.
+  std::string source_of(std::size_t index) const {
+    return index <= other_sources_ ? "127.0.1." + std::to_string(index) : "lock-server";
+  }
+
   std::vector<std::unique_ptr<RedisServer>> start_old_servers(std::size_t number) const {
     std::vector<std::unique_ptr<RedisServer>> servers;
     for (std::size_t i = 0; i < number; ++i) {
       const std::string address = "127.0.1." + std::to_string(i + 1);
       servers.push_back(std::make_unique<RedisServer>(sandbox_.server_at(address)));
+      servers.back()->command({"CONFIG", "SET", "repl-diskless-sync-delay", "1"});
     }
     return servers;
   }
@@ -217,6 +231,8 @@ class ServerMove {
   Sandbox sandbox_{"root"};
   const TempDir logs_;
   const std::vector<std::unique_ptr<RedisServer>> other_old_servers_;
+  /// How many of those are up.
+  std::size_t other_sources_ = other_old_servers_.size();
   const std::vector<std::unique_ptr<RedisServer>> servers_;
   VirtualTime time_;
   std::int64_t elapsed_ = 0;
@@ -241,6 +257,8 @@ TEST_CASE("a move from a quorum repeats no work and keeps the pauses, even if on
     ServerMove move(3, 3);
     if (is_one_down) move.kill_an_old_server();
     move.prepare_and_pause();
+    // Only the other old servers have this success, as if lock-server had been down.
+    move.source().del("{lock:migrate}:once{lock:migrate}:fence");
     move.follow("web1", "REPLICAOF");
     move.switch_and_resume();
     move.check_each_ran_once();

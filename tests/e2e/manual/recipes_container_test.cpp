@@ -302,11 +302,25 @@ TEST_CASE("container: a job that runs as another user cannot read the password")
   }
 }
 
-/// Checks that `replica` fails if the migration does. Then runs three replicas concurrently.
-void migrate_with_replicas(Sandbox& sandbox, const Launch& replica) {
+/// Checks that `replica` fails if the migration does.
+void fail_migration(const Sandbox& sandbox, const Launch& replica) {
   sandbox.write("/srv/migrate", "#!/bin/sh\nexit 3\n", 0755);
   CHECK_EXIT(replica.run(), exit_with(3));
+}
 
+/// Checks that `replica` is blocked, and follows the recipe to allow another attempt.
+void unblock(const Sandbox& sandbox, const Launch& replica) {
+  const ProcessResult blocked = replica.run();
+  CHECK_REFUSED(blocked);
+  CHECK(contains(blocked.err, "--forget migrate --once-for 1.4"));
+
+  Launch forget = sandbox.shell(code_span(kRecipesPage, "Database migration", "--forget"));
+  forget.env("REDLOCK_RUN_REDIS", value_in(recipe_config(), "redis = "));
+  CHECK_EXIT(forget.run(), exit_with(0));
+}
+
+/// Runs three replicas concurrently, with a migration that succeeds.
+void migrate_with_replicas(Sandbox& sandbox, const Launch& replica) {
   sandbox.write("/srv/migrate",
                 "#!/bin/sh\nuntil [ -e go ]; do sleep 0.02; done\n"
                 "echo migrate $REDLOCK_OCCURRENCE >> /srv/ran\n",
@@ -323,8 +337,12 @@ TEST_CASE("migration: replicas start only after one of them has migrated success
   Sandbox sandbox(root_and_group_member());
   sandbox.write("/srv/serve", "#!/bin/sh\necho serve >> /srv/ran\n", 0755);
   allow_repeats(2);
-  migrate_with_replicas(
-      sandbox, sandbox.shell(recipe("Database migration", "exec ./serve")).env("VERSION", "1.4"));
+  const std::string script = recipe("Database migration", "exec ./serve");
+  const Launch replica = sandbox.shell(script).env("VERSION", "1.4");
+
+  fail_migration(sandbox, replica);
+  unblock(sandbox, replica);
+  migrate_with_replicas(sandbox, replica);
   CHECK(sandbox.ran() == "migrate 1.4\nserve\nserve\nserve\n");
 }
 
@@ -333,9 +351,37 @@ TEST_CASE("Kubernetes: all init containers succeed after one has migrated the im
   Sandbox sandbox(root_and_group_member());
   sandbox.remove("/etc/redlock-run.conf");
   const std::string manifest = recipe("Kubernetes init container", "initContainers:");
-  migrate_with_replicas(sandbox, pod_container(sandbox, manifest));
+  const Launch pod = pod_container(sandbox, manifest);
+
+  fail_migration(sandbox, pod);
+  unblock(sandbox, pod);
+  migrate_with_replicas(sandbox, pod);
   const std::string image = value_in(manifest, "image: ");
   CHECK(sandbox.ran() == "migrate " + image.substr(image.rfind(':') + 1) + "\n");
+}
+
+TEST_CASE("migration: with the documented option, replicas and Pods retry by themselves") {
+  SKIP_UNLESS(is_privileged());
+  Sandbox sandbox("root");
+  const auto check_retry = [&sandbox](const Launch& replica) {
+    fail_migration(sandbox, replica);
+    migrate_with_replicas(sandbox, replica);
+    CHECK(sandbox.ran() == "migrate 1.4\n");
+  };
+
+  SUBCASE("the start script") {
+    sandbox.write("/srv/serve", "#!/bin/sh\n", 0755);
+    const std::string script = replace_all(recipe("Database migration", "exec ./serve"),
+                                           " migrate --", " --attempts inf migrate --");
+    check_retry(sandbox.shell(script).env("VERSION", "1.4"));
+  }
+  SUBCASE("the init container") {
+    sandbox.remove("/etc/redlock-run.conf");
+    const std::string heading = "Kubernetes init container";
+    const std::string words = code_span(kRecipesPage, heading, "--attempts") + R"(, "migrate")";
+    check_retry(pod_container(
+        sandbox, replace_all(recipe(heading, "initContainers:"), R"("migrate")", words)));
+  }
 }
 
 std::string cron_job_manifest() {

@@ -1,5 +1,5 @@
-// Follows "Replace a server" in redlock-run-servers(7) while jobs are running, and shows the harm
-// of the two shortcuts against which that page warns.
+// Follows "Replace a server" and "Refill a server" in redlock-run-servers(7) while jobs are
+// running, and shows the harm of the two shortcuts against which that page warns.
 #include <doctest/doctest.h>
 
 #include <cstddef>
@@ -21,16 +21,19 @@
 namespace redlock::test::replace_server {
 namespace {
 
-std::string block_with(const std::string& text) {
+std::string replace_step(const std::string& text) {
   return code_block(kServersPage, "Replace a server", text);
 }
 
-/// Step 2 of the README, divided where the procedure interrupts it.
+std::string refill_step(const std::string& text) {
+  return code_block(kServersPage, "Refill a server", text);
+}
+
+/// Step 2 of the README, divided where "Refill a server" interrupts it.
 struct ReadmeSetUp {
   std::string all = readme_block("\nrequirepass ");
   std::string start = lines_of(all).at(0) + "\n" + lines_of(all).at(1) + "\n";
-  std::string rest =
-      all.substr(all.find(code_span(kServersPage, "Replace a server", "appendonly")));
+  std::string rest = all.substr(all.find(code_span(kServersPage, "Refill a server", "appendonly")));
 };
 
 /// Two hosts, and the servers lock-1 to lock-3, which are set up as in the README.
@@ -65,13 +68,16 @@ class Fleet {
 
   /// Boots a machine without Redis, and gives it the name lock-`number`.
   const ServerMachine& new_machine(int number) {
-    const ServerMachine& added = unnamed_machine();
+    give_name(number, unnamed_machine());
+    return machine(number);
+  }
+
+  void give_name(int number, const ServerMachine& added) {
     named_[number] = &added;
     std::string names = "127.0.0.1 localhost\n";
     for (const auto& [each, owner] : named_) names += owner->address() + " " + name(each) + "\n";
     sandbox_.write("/etc/hosts.new", names);
     run(sandbox_.shell("mv /etc/hosts.new /etc/hosts"));
-    return added;
   }
 
   const ServerMachine& unnamed_machine() {
@@ -112,13 +118,31 @@ class Fleet {
     run(on("web1", job("--once-for " + version, "migrate")));
   }
 
-  /// Steps 1 to 5, with a new machine at another address.
-  void replace(int number, int source) {
-    run_beside_jobs(machine(number).shell(block_with("disable")));
-    replace_dead(number, source);
+  /// Runs a job of its own while the server is down, and starts that again.
+  void miss_a_success(int number) {
+    run(machine(number).shell("systemctl stop redis-server"));
+    run(missed_job(number));
+    missed_.push_back(number);
+    run(machine(number).shell("systemctl start redis-server"));
+    finish(number, "4.2");
   }
 
-  void replace_dead(int number, int source) {
+  /// Moves the server to a new machine at another address.
+  void replace(int number) {
+    const ServerMachine& old = machine(number);
+    run_beside_jobs(old.shell(replace_step("disable")));
+    check_unreachable(number);
+    CHECK(run(old.shell("stat -c %a redis.tar.gz")) == "600\n");
+
+    const ServerMachine& fresh = unnamed_machine();
+    run(fresh.shell("mv " + old.home() + "/redis.tar.gz ."));
+    run_beside_jobs(fresh.shell(replace_step("apt install")));
+    give_name(number, fresh);
+    finish(number, "4.2");
+  }
+
+  /// Refills the server on a new machine at another address.
+  void refill_dead(int number, int source) {
     const ServerMachine& fresh = new_machine(number);
     run_beside_jobs(fresh.shell(readme_.start));
     check_unreachable(number);
@@ -132,7 +156,7 @@ class Fleet {
 
   /// The steps for a server that is already set up.
   void refill(int number, int source) {
-    const std::string isolate = block_with("CLIENT KILL");
+    const std::string isolate = refill_step("CLIENT KILL");
     const std::string same_shell = line_in(isolate, "export ") + "\n";
     run_beside_jobs(machine(number).shell(isolate));
     check_unreachable(number);
@@ -161,10 +185,15 @@ class Fleet {
   void check_jobs(std::size_t migrations) {
     run_rare_jobs();
     CHECK_SAFETY(count(log("monthly"), "enter") == 1);
+    for (const int number : missed_) {
+      run(missed_job(number));
+      CHECK_SAFETY(count(log("missed-by-" + name(number)), "enter") == 1);
+    }
     CHECK_SAFETY(count(log("migrate"), "enter") == migrations);
     CHECK(contains(run(on("web1", "redlock-run --history --overdue 15m")), "monthly"));
     CHECK(monitor() == "");
     CHECK_MESSAGE(!contains(mail_, "lost"), mail_);
+    CHECK_MESSAGE(!contains(mail_, phrase::kOverdueBy), mail_);
 
     const JobLog minutes = log("minutely");
     CHECK(count(minutes, "enter") == minutes_);
@@ -208,7 +237,7 @@ class Fleet {
 
   static std::string name(int number) { return "lock-" + std::to_string(number); }
   static std::string copy_from(int source) {
-    return replace_all(block_with("REPLICAOF"), "lock-2", name(source));
+    return replace_all(refill_step("REPLICAOF"), "lock-2", name(source));
   }
 
   /// A job that logs its occurrence.
@@ -216,6 +245,10 @@ class Fleet {
     const std::string record = logs_.file(job_name) + " $REDLOCK_OCCURRENCE";
     return "exec redlock-run -q " + options + " " + job_name + " -c '" + probe() + " enter " +
            record + " leave " + record + "'";
+  }
+
+  Launch missed_job(int number) {
+    return on("web1", job("--schedule '0 0 * * 0' --max-delay inf", "missed-by-" + name(number)));
   }
 
   /// Lets at least one minute pass, and more until `done`. The monitor checks in each.
@@ -247,7 +280,7 @@ class Fleet {
     CHECK_MESSAGE(contains(result.err, "Connection refused"), result.out, result.err);
   }
 
-  /// Step 5. The server must have the success of `version` before a run could copy it there.
+  /// The last step. The server must have the success of `version` before a run could copy it there.
   void finish(int number, const std::string& version) {
     const Stopwatch watch;
     run_jobs_until([&watch] { return watch.elapsed() > kTtl + milliseconds(5'000); });
@@ -269,28 +302,36 @@ class Fleet {
   std::size_t minutes_ = 0;
   std::deque<Run> workers_;
   std::string mail_;
+  /// The servers that have missed a success.
+  std::vector<int> missed_;
 };
 
-TEST_CASE("replacing all three servers in turn stops, repeats and loses no job") {
+TEST_CASE("replacing three servers that have each missed a success stops and repeats no job") {
   SKIP_UNLESS(is_privileged());
   Fleet fleet;
   fleet.start_jobs();
-  fleet.replace(1, 2);
-  fleet.replace(2, 3);
-  fleet.replace(3, 1);
-  fleet.check_jobs(4);
+  for (const int number : {1, 2, 3}) fleet.miss_a_success(number);
+  for (const int number : {1, 2, 3}) fleet.replace(number);
+  fleet.check_jobs(1);
 }
 
-TEST_CASE("the same holds if the first server has already died") {
+TEST_CASE("a dead server can be refilled from one that has missed a success") {
   SKIP_UNLESS(is_privileged());
   Fleet fleet;
   fleet.start_jobs();
+  fleet.miss_a_success(2);
   Fleet::run(fleet.machine(1).shell(ServerMachine::kCrash));
   fleet.next_minute();
-  fleet.replace_dead(1, 2);
-  fleet.replace(2, 3);
-  fleet.replace(3, 2);
-  fleet.check_jobs(4);
+  fleet.refill_dead(1, 2);
+  fleet.check_jobs(2);
+}
+
+TEST_CASE("a new machine does not start an empty server if the archive is missing") {
+  SKIP_UNLESS(is_privileged());
+  Fleet fleet;
+  const ServerMachine& fresh = fleet.unnamed_machine();
+  CHECK(fresh.shell("set +e\n" + replace_step("apt install")).run().termination != exit_with(0));
+  CHECK(contains(fresh.shell("redis-cli PING").run().err, "Connection refused"));
 }
 
 TEST_CASE("a server that has lost its data gets them back while the jobs run") {
@@ -300,7 +341,7 @@ TEST_CASE("a server that has lost its data gets them back while the jobs run") {
   // Without persistence, which the steps must also enable to keep the copy.
   Fleet::run(fleet.machine(1).shell("echo 'appendonly no' >> /etc/redis/redis.conf"));
   Fleet::run(fleet.machine(1).shell(ServerMachine::kLoseData));
-  CHECK(contains(fleet.monitor(), "see \"Replace a server\" in redlock-run-servers(7)"));
+  CHECK(contains(fleet.monitor(), "see \"Refill a server\" in redlock-run-servers(7)"));
   fleet.next_minute();
   fleet.wait_for_checks();
   fleet.refill(1, 2);

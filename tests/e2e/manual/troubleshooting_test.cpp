@@ -284,6 +284,70 @@ TEST_CASE("questions: the monitor misses a job that succeeds only every third ti
   }
 }
 
+TEST_CASE("troubleshooting: a job without --schedule overruns silently, and is still monitored") {
+  RedisServer server;
+  VirtualTime time(server);
+  const TempDir dir;
+  const auto line = [&](const std::string& text, const std::string& fields) {
+    const std::string block = code_block(kTroubleshootingPage, "Skipped occurrences", text);
+    const std::string command = replace_all(value_in(block, fields), "/srv/drain", "echo on; cat");
+    const std::string script =
+        dir.write(text, "exec " + replace_all(command, "redlock-run", "\"$@\""));
+    return time.launch({}).under({"sh", script}).env("RR_SKIP_SLEEP", "1");
+  };
+  const auto job = [&] { return line("--once-per", "* * * * * "); };
+  const auto check = [&] { return line("--within", "*/15 * * * * root ").run(); };
+
+  CHECK_EXIT(time.run({"--schedule", "* * * * *", "drain", "true"}), exit_with(0));
+  CHECK_EXIT(time.run({"--schedule", "@yearly", "other", "true"}), exit_with(0));
+  const std::string forget = code_span(kTroubleshootingPage, "Skipped occurrences", "--forget");
+  CHECK_EXIT(
+      time.launch({}).under({"sh", "-c", replace_all(forget, "redlock-run", "\"$@\""), "sh"}).run(),
+      exit_with(0));
+
+  Pipe input;
+  Run slow = job().descriptor(0, input.reader.get()).start();
+  slow.run_until([&slow] { return !slow.out().empty(); });
+  time.advance_to(2 * VirtualTime::kMinute);
+  const ProcessResult skipped = job().run();
+  CHECK_EXIT(skipped, exit_with(75));
+  CHECK(skipped.out + skipped.err == "");
+  input.writer.reset();
+  CHECK_EXIT(slow.wait(), exit_with(0));
+
+  CHECK(contains(check().err, phrase::kNoEarlierState));
+  time.advance_to(20 * VirtualTime::kMinute);
+  const ProcessResult healthy = check();
+  CHECK(healthy.out + healthy.err == "");
+  CHECK(time.monitor() == exit_with(0));
+
+  time.advance_to(VirtualTime::kHour);
+  CHECK_EXIT(check(), exit_with(1));
+}
+
+TEST_CASE("a job that also starts at boot or with its container reports no repeated start") {
+  const std::string option = code_span(kConvertPage, "Does the name mean one job?", "--max-delay");
+  CHECK(code_span(kRecipesPage, "Cron in containers", "--max-delay") == option);
+  RedisServer server;
+  VirtualTime time(server);
+  const auto start = [&time](const std::string& options) {
+    const std::string line = "exec \"$@\" -q --schedule '30 2 * * *' " + options + " job echo ran";
+    const ProcessResult result = time.launch({}).under({"sh", "-c", line, "sh"}).run();
+    return result.out + result.err;
+  };
+
+  for (std::int64_t day = 0; day < 3; ++day) {
+    time.advance_to(day * VirtualTime::kDay);
+    CHECK(start("") == "ran\n");
+    time.advance_to(day * VirtualTime::kDay + VirtualTime::kHour);
+    CHECK(start(option) == "");
+  }
+
+  // The host was down at the scheduled time.
+  time.advance_to(3 * VirtualTime::kDay + VirtualTime::kHour);
+  CHECK(start(option) == "ran\n");
+}
+
 TEST_CASE("troubleshooting: a password command passes the password to a nested run") {
   SKIP_UNLESS(is_privileged());
   const Sandbox sandbox(kGroupMember);

@@ -88,7 +88,7 @@ struct Overrun {
 };
 
 constexpr Overrun kOverruns[] = {
-    // Every run ends within the tolerance, so the job has no alarm.
+    // Every run ends within the tolerance, so only the runs report the skips.
     {{at(4, 2, 10), at(7, 2, 10)}, kSyncInterval + 8},
     // One run hangs until after the next freeze.
     {{at(15, 10, 10), at(15, 10, 11)}, 30 * kHour + 8},
@@ -170,9 +170,9 @@ std::vector<Problem> make_problems(const std::string& empty_server,
     const Time first_skip = overrun.starts.begin + kSyncInterval;
     const Time end = overrun.starts.end + overrun.duration;
     problems.push_back({Reporter::runs, phrase::kTakenByOtherWork, {first_skip, end}});
-    const bool is_overdue = overrun.duration > kSyncInterval + kTolerance;
-    const std::string text = is_overdue ? phrase::kOverdueBy : "a start was skipped";
-    problems.push_back({Reporter::check, "sync: " + text, {first_skip + kTolerance, end}});
+    if (overrun.duration <= kSyncInterval + kTolerance) continue;
+    problems.push_back(
+        {Reporter::check, "sync: " + phrase::kOverdueBy, {first_skip + kTolerance, end}});
   }
   return problems;
 }

@@ -78,6 +78,21 @@ TEST_CASE("a restart with the data causes no mail, and neither does a copy of an
   CHECK(mails_at(site.time, 2 * kHour, 0) == Mails{});
 }
 
+TEST_CASE("a server that returns from an old snapshot is not named") {
+  Quorum quorum(3);
+  VirtualTime time = time_of(quorum);
+  cron(time, "job", "30 2 7 1 *");
+  install_check(time);
+  REQUIRE(quorum[1].command({"SAVE"}).text == "OK");
+  cron(time, "later", "30 2 7 1 *");
+
+  quorum[1].kill9();
+  quorum[1].restart();
+  REQUIRE(quorum[1].exists("{lock:job}:once{lock:job}:fence"));
+  REQUIRE(!quorum[1].exists("{lock:later}:once{lock:later}:fence"));
+  CHECK(mails_at(time, kHour, 0) == Mails{});
+}
+
 TEST_CASE("a server that has missed the first check is named when it returns") {
   Site site;
   site.quorum[2].stop();

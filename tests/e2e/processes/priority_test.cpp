@@ -1,13 +1,16 @@
 // The runner and the guard are scheduled ahead of the job, and no other process inherits that.
 #include <doctest/doctest.h>
+#include <linux/capability.h>
 #include <sched.h>
 #include <sys/resource.h>
 #include <sys/syscall.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include <array>
 #include <cerrno>
 #include <cstdint>
+#include <cstdlib>
 #include <string>
 #include <vector>
 
@@ -64,6 +67,59 @@ TEST_CASE("a filter that allows the system calls does not prevent that") {
   SKIP_UNLESS(is_privileged());
   const RedisServer server;
   check_scheduled_first(redlock(server, {"job", "sleep", "1h"}).seccomp({SYS_reboot}), -20);
+}
+
+/// Changes whenever `pid` has reaped a child: the minor page faults of its children.
+std::string reaped_children_of(pid_t pid) {
+  return Launch({"cut", "-d ", "-f11", "/proc/" + std::to_string(pid) + "/stat"}).run().out;
+}
+
+TEST_CASE("under a filter, the guard stops a job at real-time priority without forking") {
+  SKIP_UNLESS(is_privileged());
+  const bool has_realtime = Launch({"chrt", "1", "true"}).run().termination == exit_with(0);
+  RedisServer server;
+  const std::string job = "trap 'echo stopped' TERM; echo started; while :; do sleep 0.05; done";
+  Run run = redlock(server, {"--ttl", "9s", "-k", "3s", "job", "sh", "-c", job})
+                .seccomp({SYS_reboot})
+                .start();
+
+  // The guard sets its title when its setup begins, and polls again when that has ended.
+  const pid_t guard = run.guard();
+  run.run_until([&] {
+    return !run.out().empty() && proc_file(guard, "cmdline").starts_with("redlock-guard") &&
+           contains(proc_file(guard, "wchan"), "poll");
+  });
+  const std::string before = reaped_children_of(guard);
+
+  server.pause();
+  run.run_until([&run] { return contains(run.out(), "stopped"); });
+  CHECK(reaped_children_of(guard) == before);
+  CHECK((::sched_getscheduler(guard) == (SCHED_RR | SCHED_RESET_ON_FORK)) == has_realtime);
+}
+
+TEST_CASE("chrt --idle before redlock-run also applies to the runner and the guard") {
+  const RedisServer server;
+  const Run run = redlock(server, {"job", "sleep", "1h"}).under({"chrt", "--idle", "0"}).start();
+  for (const pid_t pid : {run.command(), run.guard(), run.pid()})
+    CHECK(::sched_getscheduler(pid) == SCHED_IDLE);
+}
+
+TEST_CASE("if the executable has CAP_SYS_NICE, the job loses TMPDIR and LD_LIBRARY_PATH" *
+          doctest::skip(std::getenv("RR_BINARY") != nullptr)) {
+  SKIP_UNLESS(is_privileged());
+  const Unprivileged user;
+  const RedisServer server;
+  Launch job = user.job(server, {}, {"sh", "-c", "echo $TMPDIR$LD_LIBRARY_PATH"});
+  job.env("TMPDIR", "/a").env("LD_LIBRARY_PATH", "/b");
+  CHECK(job.run().out == "/a/b\n");
+
+  // What `setcap cap_sys_nice=ep` stores.
+  vfs_cap_data capabilities{};
+  capabilities.magic_etc = VFS_CAP_REVISION_2 | VFS_CAP_FLAGS_EFFECTIVE;
+  capabilities.data[0].permitted = 1U << CAP_SYS_NICE;
+  REQUIRE(::setxattr(user.file("redlock-run").c_str(), "security.capability", &capabilities,
+                     sizeof capabilities, 0) == 0);
+  CHECK(job.run().out == "\n");
 }
 
 TEST_CASE("COMMAND and a password command are scheduled as without redlock-run") {
