@@ -43,6 +43,10 @@ class OnceJob {
   ProcessResult run(const std::string& id, const std::string& script = "true") const {
     return launch({"--once-for", id}, script).run();
   }
+  /// Like run(), but also after a failed attempt.
+  ProcessResult retry(const std::string& id, const std::string& script = "true") const {
+    return launch({"--once-for", id, "--attempts", "inf"}, script).run();
+  }
   /// A command such as --status or --pause for the lock "job".
   ProcessResult manage(const Args& options) const {
     return redlock(servers_).args(options).args({"job"}).env("SUDO_USER", "alice").run();

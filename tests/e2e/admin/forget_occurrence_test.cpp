@@ -198,8 +198,8 @@ TEST_CASE("more attempts can be forgotten than a record keeps cancelled starts")
   const RedisServer server;
   const OnceJob job(server);
   allow_repeats(12);
-  for (int i = 0; i < 12; ++i) CHECK_EXIT(job.run("x", "false"), exit_with(1));
-  CHECK_EXIT(job.run("x"), exit_with(0));
+  for (int i = 0; i < 12; ++i) CHECK_EXIT(job.retry("x", "false"), exit_with(1));
+  CHECK_EXIT(job.retry("x"), exit_with(0));
   CHECK_EXIT(forget(job, "x"), exit_with(0));
   allow_repeats(14);
   for (const int status : {3, 3, 75})
@@ -344,7 +344,7 @@ TEST_CASE("forgetting an occurrence requires confirmation, and detects a start d
   }
   SUBCASE("started") {
     allow_repeats(1);
-    const Run run = job.hold({"--once-for", "x"});
+    const Run run = job.hold({"--once-for", "x", "--attempts", "2"});
     answer("y\n", 75, 2);
   }
 }

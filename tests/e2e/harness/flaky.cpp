@@ -157,7 +157,7 @@ TEST_CASE("sees a repeated occurrence") {
   const RedisServer server;
   const OnceJob job(server);
   job.run("x", "false");
-  job.run("x", "false");
+  job.retry("x", "false");
   fail_once("ran");
 }
 

@@ -205,6 +205,7 @@ TEST_CASE("every crontab line for a scheduled job uses -q, --schedule and -c, an
   CHECK(contains(text, " * * * redlock-run "));
   for (const std::string& path : user_documents()) text += source_text(path);
   text = replace_all(text, conversion("Keep a worker alive", "redlock-run "), "");
+  text = replace_all(text, code_block(kTroubleshootingPage, "Harmless overruns", "--once-per"), "");
   int seen = 0;
   for (const std::string& line : lines_of(text)) {
     const std::size_t program = line.find("redlock-run ");

@@ -330,7 +330,8 @@ TEST_CASE(
   CHECK(!succeeds("--acknowledge billing"));
   check_refused_by_key(database, hosts.once_for("--attempts 2").run());
   const std::string remedy = code_span(kLimitsPage, "Database jobs", "true");
-  CHECK_EXIT(hosts.shell(replace_all(remedy, "ID NAME", "1 billing")).run(), exit_with(0));
+  CHECK_EXIT(hosts.shell(replace_all(replace_all(remedy, "ID", "1"), "NAME", "billing")).run(),
+             exit_with(0));
   CHECK_EXIT(hosts.once_for().run(), exit_with(0));
   CHECK(database.rows() == 4);
 }

@@ -15,6 +15,7 @@
 #include "support/manual/document.h"
 #include "support/manual/markdown.h"
 #include "support/manual/sandbox.h"
+#include "support/processes/terminal.h"
 #include "support/program/lock_run.h"
 #include "support/program/phrases.h"
 #include "support/runner/requirements.h"
@@ -54,6 +55,12 @@ class Site {
     ProcessResult result = on(host, script).run();
     CHECK_EXIT(result, exit_with(status));
     return result;
+  }
+  /// Stores a schedule with the guide's `line`, as a person does, and returns what that prints.
+  std::string store_schedule(const std::string& line) {
+    const Terminal terminal;
+    CHECK_EXIT(on("web1", line).on_terminal(terminal.path()).run(), exit_with(75));
+    return terminal.shown();
   }
   /// What the guide's monitor mails at `seconds`.
   std::string mail_at(std::int64_t seconds) {
@@ -222,7 +229,7 @@ TEST_CASE("guide: the monitor reports a renamed job whose new line is broken") {
   CHECK(contains(site.mail_at(6 * kHour), phrase::kNoEarlierState));
 
   site.run(guide("Rename a job", "--pause"));
-  CHECK(contains(site.run(guide("Rename a job", "--max-delay"), 75).err, phrase::kWasSkipped));
+  CHECK(contains(site.store_schedule(guide("Rename a job", "--max-delay")), phrase::kWasSkipped));
   site.run(guide("Retire a job", "--forget"));
   site.run(code_span(kGuidePage, "Retire a job", "--resume"));
   CHECK(site.mail_at(kDay - kMinute) == "");
@@ -275,7 +282,14 @@ TEST_CASE("guide: the monitor reports a new job that never starts only if its sc
   CHECK(site.mail_at(6 * kHour) == "");
 
   CHECK(contains(source_text(kGuidePage), "[store its schedule](#change-a-schedule)"));
-  site.run(guide("Change a schedule", "--max-delay"), 75);
+  const std::string line = guide("Change a schedule", "--max-delay");
+  SUBCASE("by hand") {
+    site.store_schedule(line);
+  }
+  SUBCASE("in a script, which causes one mail") {
+    site.run(line, 75);
+    CHECK(contains(site.mail_at(7 * kHour), "nightly: a start was skipped"));
+  }
   CHECK(site.mail_at(kDay + kHour) == "");
   CHECK(site.mail_at(kDay + 2 * kHour).starts_with("nightly: " + phrase::kOverdueBy));
   CHECK(site.sandbox.ran() == "");
@@ -343,7 +357,8 @@ TEST_CASE(
 
   // Storing the schedule also ends an alarm that has begun.
   CHECK(contains(site.mail_at(12 * kHour + 20 * kMinute), phrase::kOverdueBy));
-  site.run(replace_all(guide("Change a schedule", "--max-delay"), "0 4 * * *", "30 2 * * *"), 75);
+  site.store_schedule(
+      replace_all(guide("Change a schedule", "--max-delay"), "0 4 * * *", "30 2 * * *"));
   site.run("redlock-run -q --history --overdue 15m");
   for (int hour = 13; hour < 24; ++hour) CHECK(site.mail_at(hour * kHour + 20 * kMinute) == "");
   CHECK(contains(site.mail_at(kDay + 20 * kMinute), phrase::kOverdueBy));

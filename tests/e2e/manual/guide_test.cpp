@@ -455,7 +455,9 @@ TEST_CASE("guide: the commands that set a password accept a quote and a space, a
     std::string line = line_in(code_block(kServersPage, heading, text), "| redis-cli");
     for (const char* example : {"a-new-password", "a-long-password"})
       line = replace_all(line, example, password);
-    return sandbox.shell(line).env("server", "lock-server").env("REDISCLI_AUTH", password);
+    return sandbox.shell("set -- old \"$server\"\n" + line)
+        .env("server", "lock-server")
+        .env("REDISCLI_AUTH", password);
   };
   const Launch add = command("Rotate a password", "SETUSER default\n");
   const Launch reset = command("Rotate a password", "resetpass");

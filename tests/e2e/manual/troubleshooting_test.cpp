@@ -289,7 +289,7 @@ TEST_CASE("troubleshooting: a job without --schedule overruns silently, and is s
   VirtualTime time(server);
   const TempDir dir;
   const auto line = [&](const std::string& text, const std::string& fields) {
-    const std::string block = code_block(kTroubleshootingPage, "Skipped occurrences", text);
+    const std::string block = code_block(kTroubleshootingPage, "Harmless overruns", text);
     const std::string command = replace_all(value_in(block, fields), "/srv/drain", "echo on; cat");
     const std::string script =
         dir.write(text, "exec " + replace_all(command, "redlock-run", "\"$@\""));
@@ -300,7 +300,7 @@ TEST_CASE("troubleshooting: a job without --schedule overruns silently, and is s
 
   CHECK_EXIT(time.run({"--schedule", "* * * * *", "drain", "true"}), exit_with(0));
   CHECK_EXIT(time.run({"--schedule", "@yearly", "other", "true"}), exit_with(0));
-  const std::string forget = code_span(kTroubleshootingPage, "Skipped occurrences", "--forget");
+  const std::string forget = code_span(kTroubleshootingPage, "Harmless overruns", "--forget");
   CHECK_EXIT(
       time.launch({}).under({"sh", "-c", replace_all(forget, "redlock-run", "\"$@\""), "sh"}).run(),
       exit_with(0));

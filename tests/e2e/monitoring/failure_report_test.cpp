@@ -71,8 +71,18 @@ TEST_CASE("only a scheduled line with neither -w nor --max-delay is told what a 
   check_one_mail({report_of(time, retried + Args{"-w", "30m"}, "waits")}, {first + "-q reports"});
   check_one_mail({report_of(time, retried + Args{"--max-delay", "1h"}, "limited")},
                  {first + "-q reports"});
-  check_one_mail({report_of(time, {"--once-for", "v1"}, "deploy")}, {first + "-q reports"});
+  check_one_mail({report_of(time, {"--once-for", "v1", "--attempts", "inf"}, "deploy")},
+                 {first + "-q reports"});
   CHECK(report_of(time, {}, "plain") == "");
+}
+
+TEST_CASE("with -q, a failed ID is reported by its only attempt, and not by later polls") {
+  RedisServer server;
+  VirtualTime time(server);
+  check_one_mail({report_of(time, {"--once-for", "v1"}, "job")}, {"3, and no attempt is left"});
+
+  for (const std::int64_t later : {kMinute, 2 * kDay})
+    CHECK(mails_at(time, later, 75, {"-q", "--once-for", "v1", "job", "true"}) == Mails{});
 }
 
 TEST_CASE("after its first attempt, an ID that keeps failing is reported every 12 hours") {
@@ -81,7 +91,8 @@ TEST_CASE("after its first attempt, an ID that keeps failing is reported every 1
   std::vector<std::int64_t> mailed;
   for (std::int64_t hour = 0; hour < 24; ++hour) {
     time.advance_to(hour * (kHour + kMinute));
-    const std::string report = report_of(time, {"--once-for", "2030-01-07"}, "daily");
+    const std::string report =
+        report_of(time, {"--once-for", "2030-01-07", "--attempts", "inf"}, "daily");
     if (report.empty()) continue;
     check_one_mail({report}, {"3 in attempt " + std::to_string(hour + 1) + "; -q reports"});
     mailed.push_back(hour);

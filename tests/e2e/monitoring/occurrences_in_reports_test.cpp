@@ -41,9 +41,9 @@ struct OnceInspector {
   }
   /// Returns when COMMAND has started. It ends when the file "go" exists in `dir`.
   Run hold(const std::string& id, const TempDir& dir) const {
-    Run holder =
-        launch({"--once-for", id, "job", probe(), "touch", dir.file("in"), "await", dir.file("go")})
-            .start();
+    Run holder = launch({"--once-for", id, "--attempts", "inf", "job", probe(), "touch",
+                         dir.file("in"), "await", dir.file("go")})
+                     .start();
     REQUIRE(wait_until([&] { return exists(dir.file("in")); }));
     return holder;
   }

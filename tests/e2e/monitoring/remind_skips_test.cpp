@@ -208,8 +208,7 @@ TEST_CASE("the first start of a new weekly schedule is mailed if it is too late"
   site.time.advance_to(kDay + 10 * kMinute);
   site.time.host = "web1";
   site.time.run({"-q", "--schedule", "30 2 * * 2", "--max-delay", "5m", "job", "true"});
-  site.check_mailed_once(kDay + kHour,
-                         "not started within 5m (--max-delay); unless the job is new");
+  site.check_mailed_once(kDay + kHour, "within 5m00s (--max-delay); unless the job is new");
 }
 
 TEST_CASE("with a tolerance of over 12 hours, the mail of one report does not hide the next") {
@@ -362,12 +361,14 @@ TEST_CASE("a month of overruns and reruns causes no mail; a lost week and a repe
   VirtualTime& time = site.time;
   cron(time, "weekly", weekly);
 
-  // The every-minute job is started only before each check, which covers its earlier times.
+  // The every-minute job is started only before each check and overrun, which covers its earlier
+  // times.
   const auto check_at = [&](std::int64_t seconds) {
     site.start_at(seconds);
     return mails_at(time, seconds + 10, 0);
   };
   const auto overrun_at = [&](std::int64_t seconds) {
+    site.start_at(seconds - kMinute);
     time.advance_to(seconds);
     Pipe input;
     Run run = start_long_run(time, kEveryMinute, input);

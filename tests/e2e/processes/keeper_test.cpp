@@ -99,7 +99,9 @@ TEST_CASE("the result is stored at once, and a retry waits for the survivor") {
   CHECK(contains(status, "some processes could not be killed"));
   CHECK(contains(job.print("--history"), "some processes could not be killed"));
 
-  Run retry = redlock(job.server, {"-w", "1m", "--once-for", "v1", "job", "echo", "ran"}).start();
+  Run retry =
+      redlock(job.server, {"-w", "1m", "--once-for", "v1", "--attempts", "2", "job", "echo", "ran"})
+          .start();
   retry.run_until([&job] { return job.server.exists("{lock:job}:waiters"); });
   job.finish();
   CHECK(retry.wait().out == "ran\n");

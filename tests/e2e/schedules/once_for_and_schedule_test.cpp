@@ -28,14 +28,15 @@ std::vector<Run> queue_once_waiters(RedisServer& server, const Launch& launch, i
   return waiters;
 }
 
-TEST_CASE("an occurrence is retried until it succeeds, and then skipped") {
+TEST_CASE("an occurrence is retried only with --attempts, and skipped after its success") {
   for (const std::size_t servers : {1U, 3U}) {
     CAPTURE(servers);
     Quorum quorum(servers);
     const OnceJob job(quorum.arguments());
     CHECK_EXIT(job.run("x", "exit 3"), exit_with(3));
+    CHECK_REFUSED(job.run("x"));
     allow_repeats(1);
-    CHECK_EXIT(job.run("x"), exit_with(0));
+    CHECK_EXIT(job.retry("x"), exit_with(0));
     Run other = job.hold({"--once-for", "y"});
     const ProcessResult skipped = job.run("x");
     CHECK_EXIT(skipped, exit_with(0));
@@ -101,7 +102,9 @@ TEST_CASE("twelve hosts start a failing job only --attempts times") {
       if (host.wait().termination == exit_with(4)) continue;
       CHECK_EXIT(host.wait(), exit_with(9));
       CHECK(contains(host.err(), "no attempts left for occurrence 'x': attempt 3 started on "));
-      CHECK(contains(host.err(), phrase::kExitedWithStatus + "4; to retry, use --attempts 4"));
+      CHECK(contains(host.err(),
+                     phrase::kExitedWithStatus +
+                         "4; check how much of its work was done; to retry, use --attempts 4"));
     }
     CHECK(job.starts() == "x;x;x;");
     allow_repeats(3);
@@ -172,7 +175,7 @@ TEST_CASE("endless retries neither grow the record nor displace other occurrence
   const OnceJob job(server);
   job.run("x");
   allow_repeats(109);
-  for (int i = 0; i < 110; ++i) job.run("y", "false");
+  for (int i = 0; i < 110; ++i) job.retry("y", "false");
   // Two of these are marks, and two are the notices of the first and the later failures.
   CHECK(std::ranges::count(server.get(kJobRecord).value_or(""), '@') == 106);
   CHECK_EXIT(job.launch({"--attempts", "100", "--once-for", "y"}).run(), exit_with(75));

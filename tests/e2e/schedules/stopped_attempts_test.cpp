@@ -17,7 +17,7 @@ namespace {
 
 using Args = std::vector<std::string>;
 
-const Args kOnce{"-q", "--once-for", "1"};
+const Args kOnce{"-q", "--once-for", "1", "--attempts", "inf"};
 
 /// A job whose script can create the file `$0/in`, and wait for `$0/go`.
 struct StoppedJob {
@@ -77,10 +77,11 @@ TEST_CASE("status 0 after TERM, INT or QUIT is recorded as that signal, so a ret
   }
 }
 
-TEST_CASE("a waiting replica takes over a migration that was stopped") {
+TEST_CASE("with --attempts, a waiting replica takes over a migration that was stopped") {
   StoppedJob job;
   Run stopped = job.start(kOnce);
-  Run replica = job.launch({"-w", "1m", "--once-for", "1"}, "echo migrated").start();
+  Run replica =
+      job.launch({"-w", "1m", "--once-for", "1", "--attempts", "2"}, "echo migrated").start();
   replica.run_until([&job] { return job.server.exists("{lock:job}:waiters"); });
 
   stopped.signal(SIGTERM);

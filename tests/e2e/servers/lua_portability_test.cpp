@@ -145,8 +145,8 @@ void use_occurrences(Fleet& fleet) {
   const OnceJob job(fleet.options);
   CHECK_EXIT(job.run("a", "false"), exit_with(1));
   allow_repeats(1);
-  Run holder = job.hold({"--ttl", "1h", "--once-for", "a"});
-  Run waiter = job.launch({"--once-for", "a", "-w", "1m"}).start();
+  Run holder = job.hold({"--ttl", "1h", "--once-for", "a", "--attempts", "inf"});
+  Run waiter = job.launch({"--once-for", "a", "--attempts", "inf", "-w", "1m"}).start();
   fleet.wait_for_waiter();
   job.finish();
   for (Run* run : {&holder, &waiter}) CHECK_EXIT(run->wait(), exit_with(0));
