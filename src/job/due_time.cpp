@@ -70,10 +70,9 @@ Bounds first_unexcused(const Job& job, ScheduledTimes& times, WallTime time) {
   return {next == kEndOfTime ? time : next, next};
 }
 
-Bounds find_due_time(const Job& job, const Events& events, ScheduledTimes& times,
+Bounds find_due_time(const Job& job, const Events& events, ScheduledTimes& times, WallTime done,
                      WallTime first_run) {
   // Rule 1. This skips the time of the first run; the loop restores it unless that has succeeded.
-  const WallTime done = done_until(job, events, times);
   const WallTime before_schedule = first_run + kLookAhead;
   Bounds due = first_unexcused(job, times, std::max(done, before_schedule));
 
@@ -100,7 +99,8 @@ Bounds find_due_time(const Job& job, const Events& events, ScheduledTimes& times
 }  // namespace
 
 void set_due_time(Schedule& schedule, const Job& job, const Events& events, ScheduledTimes& times) {
-  const Bounds due = find_due_time(job, events, times, schedule.valid_after);
+  schedule.done_until = done_until(job, events, times);
+  const Bounds due = find_due_time(job, events, times, schedule.done_until, schedule.valid_after);
   schedule.due = due.earliest;
   schedule.latest_due = due.latest;
 

@@ -170,6 +170,8 @@ struct Schedule {
   std::optional<WallTime> next = {};
   /// Times until this one are not listed as missed, because the job may have had another schedule.
   WallTime valid_after = {};
+  /// The time up to which successes cover the scheduled times; kEpoch if there has been none.
+  WallTime done_until = {};
   /// The last success for a scheduled time, if the record has one.
   std::optional<Run> last_success = {};
 };

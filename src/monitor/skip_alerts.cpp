@@ -25,10 +25,10 @@ using NoticeKind = store::Notice::Kind;
 /// check does not list old skips.
 constexpr Seconds kMaxReportAge = std::chrono::days(2);
 
-/// Whether a scheduled run has succeeded since `time`, or has started since and may still succeed.
+/// Whether a success covers `time`, by the rule for the due time, or a run that has started since
+/// may still do so.
 bool is_made_up_for(const job::Job& job, WallTime time) {
-  const std::optional<job::Run>& success = job.schedule->last_success;
-  if (success && success->ended() >= time) return true;
+  if (job.schedule->done_until >= time) return true;
 
   const job::Run* const running = job.history.running();
   return running != nullptr && !running->occurrence.empty() && running->started >= time;

@@ -303,11 +303,12 @@ TEST_CASE("a time that a pause has skipped is not mailed during its rerun, or af
   CHECK(mails_at(site.time, 7 * kDay + 35 * kMinute, 0) == Mails{});
 }
 
-TEST_CASE("other work under the lock does not make up for a time that a pause has skipped") {
+TEST_CASE("neither other work nor an earlier week makes up for a time that a pause has skipped") {
   Site site(kWeekly);
   site.freeze_at(7 * kDay);
   CHECK_EXIT(site.time.run({"job", "true"}), exit_with(0));
-  CHECK_EXIT(site.time.run({"--once-for", "v1", "job", "true"}), exit_with(0));
+  for (const char* const id : {"v1", "2029-12-31T02:30"})
+    CHECK_EXIT(site.time.run({"--once-for", id, "job", "true"}), exit_with(0));
 
   const Pipe input;
   const Run repair = start_job(site.time, {}, input);
