@@ -33,7 +33,7 @@ inline std::vector<Intended> intended_differences() {
                                       c.scenario.holder || &c.step != &c.scenario.steps.front();
          const bool is_refused =
              c.step.has("--quiet") ? may_have_failed : c.reports("no attempts left");
-         if (is_refused && !c.now.ran) c.allow_anything();
+         if (is_refused && !c.now.ran && !c.differences().empty()) c.allow_anything();
        },
        {.jobs = {{"job", Past::id_failed}},
         .steps = {{.settings = {{"--once-for", "v1"}}, .name = "job", .command = {"./job"}}}}},
